@@ -1,4 +1,4 @@
-//! What all requests share: ports, sessions, limits and the host's name.
+//! The state that all requests share: ports to the rest of the host, sessions and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -29,16 +29,16 @@ use crate::write::IdempotencyKeys;
 pub struct Config {
     /// TLS, or plain HTTP on loopback.
     pub transport: Transport,
-    /// This host's name, for people.
+    /// This host's display name.
     pub host_name: String,
     pub version: String,
     /// Identifies this build: an open console that sees another build offers to reload.
     pub build: String,
     /// The token of this host's command line.
     pub local_token: LocalToken,
-    /// A token that opens `/metrics` and nothing else.
+    /// A token that grants access to `/metrics` only.
     pub metrics_token: LocalToken,
-    /// Names that are answered besides IP addresses and the names in the certificate.
+    /// Names accepted in the `Host` header, besides IP addresses and those in the certificate.
     pub names: Vec<String>,
     /// Networks that may read the published blocklist without credentials.
     pub subscribers: BTreeSet<IpNet>,
@@ -70,7 +70,8 @@ pub(crate) struct App {
     sign_ins: Mutex<SignInQueue>,
     audit_queue: Mutex<AuditQueue>,
     rate_limiter: Mutex<RateLimiter>,
-    /// When the log has last recorded that a caller reads a system's calls, or also its messages.
+    /// When the log last recorded that a caller read a system's calls. The flag in the key says
+    /// whether the caller also read SIP messages.
     pub(crate) audited_call_reads: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
     /// Counts the connections that were closed because no slot was free.
     pub(crate) refused_connections: AtomicU64,

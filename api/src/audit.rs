@@ -35,7 +35,7 @@ pub const fn heading(format: Format) -> &'static str {
     }
 }
 
-/// A record, without the end of the line. The log is sealed up to `sealed`.
+/// Formats a record as one line, without the line ending. The log is sealed up to `sealed`.
 pub fn line(format: Format, record: &Record, sealed: LogIndex) -> String {
     match format {
         Format::Jsonl => json(record, sealed).to_string(),

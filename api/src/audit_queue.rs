@@ -12,17 +12,17 @@ use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 
 /// The maximum number of queued notes.
 const MOST_WAITING: usize = 4_096;
-/// How often counts and uses are reported.
+/// How often the overflow count and the uses of tokens are submitted to the log.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// What the log does not have yet.
+/// The audit notes that have not been submitted to the log yet.
 #[derive(Debug, Default)]
 pub(crate) struct AuditQueue {
     waiting: VecDeque<RequestNoted>,
     rate_limiter: RateLimiter,
     /// The last note beyond the rate limit, with the count of the others, and when it is due.
     overflow: Option<(RequestNoted, Instant)>,
-    /// One for each token at most.
+    /// At most one use of each token.
     uses: BTreeMap<ApiTokenId, TokenUse>,
     uses_due: Option<Instant>,
 }

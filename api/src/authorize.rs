@@ -1,4 +1,4 @@
-//! Who may call what: the one place that finds a caller and checks a route's permission.
+//! The only module that authenticates a request's caller and checks the route's permission.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use crate::auth::{self, LoginSession, PresentedSecret, SessionKey, api_token};
 use crate::error::{ApiError, Code};
 use crate::request::{Request, is_proxied};
 
-/// How long a host waits for the entry of a token that another host may just have created.
+/// How long a host waits for the log entry of a token that another host may just have created.
 const NEW_TOKEN_WAIT: Duration = Duration::from_secs(2);
-/// After this long without a leader, a host may have missed the end of a credential.
+/// After this long without a leader, a host may have missed the revocation of a credential.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 /// The routes that show people or servers, although their permission does not say so.
 const PERSONAL_PATHS: [&str; 7] =
@@ -23,16 +23,16 @@ const PERSONAL_PATHS: [&str; 7] =
 /// What a caller needs for a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Permission {
-    /// None: signing in needs no credentials.
+    /// No credentials are needed, for example to sign in.
     Public,
-    /// Any credential: the route shows and changes only what is the caller's.
+    /// Any credential: the route shows and changes only the caller's own data.
     SignedIn,
     Has(Privilege),
     /// A privilege of protection, which a customer's user has for that customer's systems only.
     HasInOwn(Privilege),
-    /// Make one-time passwords, as the user of this host's command line.
+    /// Issue one-time passwords, as the user of this host's command line.
     UseHostShell,
-    /// Read the published blocklist; networks of the configuration need no credentials for it.
+    /// Read the published blocklist. Configured subscriber networks need no credentials for it.
     ReadPublishedFeed,
     /// Read `/metrics`, for which monitoring has a token of its own.
     ReadMetrics,
@@ -48,7 +48,7 @@ pub(crate) struct VerifiedCredential {
 /// An authenticated caller.
 #[derive(Debug, Clone)]
 pub(crate) struct Principal {
-    /// The name in the log.
+    /// The name under which the log records the caller.
     pub(crate) name: String,
     pub(crate) verified_credential: VerifiedCredential,
     /// The rights at the time when the request arrived.
@@ -84,7 +84,7 @@ impl Principal {
     }
 }
 
-/// Finds the caller. `None`: the route needs no credentials of this caller.
+/// Authenticates the caller. Returns `None` if this request needs no credentials.
 pub(crate) async fn authenticate(
     app: &App,
     permission: Permission,
@@ -157,7 +157,8 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
     Ok(())
 }
 
-/// Refuses a token at a host that may have missed its end, if the route shows people or servers.
+/// Refuses a token if this host may have missed its revocation and the route shows users or
+/// servers.
 pub(crate) fn check_freshness(
     app: &App,
     permission: Permission,
@@ -177,14 +178,14 @@ pub(crate) fn check_freshness(
     Ok(())
 }
 
-/// The token that a refused request showed in full, if it has only expired or is for other
-/// networks.
+/// The token of a refused request, if its secret was correct but it has expired or is restricted to
+/// other networks.
 pub(crate) fn refused_token<'a>(accounts: &'a Accounts, headers: &HeaderMap) -> Option<&'a ApiToken> {
     let text = auth::bearer(headers)?;
     accounts.token(api_token::id_of(text)?).filter(|token| token.hash.ct_eq(&api_token::hash(text)).into())
 }
 
-/// A host without a leader cannot know what a user may do.
+/// The error of a host without a leader, which cannot know a user's current rights.
 pub(crate) fn no_leader_error() -> ApiError {
     let advice =
         "this host reaches no leader, so it cannot check users; use another host, or a one-time password";

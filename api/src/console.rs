@@ -1,4 +1,4 @@
-//! Serves the console's files, which the program hands in.
+//! Serves the console's files, which the binary supplies.
 //!
 //! Every path outside `/api` and `/assets` belongs to the console and gets its page, even one that
 //! looks like a file, such as `/ip/45.143.9.131`.
@@ -29,10 +29,10 @@ const HEADERS: [(HeaderName, &str); 5] = [
     (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
     (HeaderName::from_static("permissions-policy"), "camera=(), microphone=(), geolocation=()"),
 ];
-/// Names under `/assets/` carry a hash of their content.
-const FOR_EVER: &str = "public, max-age=31536000, immutable";
+/// The `Cache-Control` of files under `/assets/`, whose names contain a hash of their content.
+const CACHE_FOREVER: &str = "public, max-age=31536000, immutable";
 /// Browsers revalidate all other files, and mostly get a 304.
-const ASK_AGAIN: &str = "no-cache";
+const CACHE_REVALIDATE: &str = "no-cache";
 /// Shown when the binary was built without the console.
 const PLACEHOLDER: &str = include_str!("console/placeholder.html");
 
@@ -77,7 +77,7 @@ pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Re
     let name = path.trim_start_matches('/');
     let is_asset = path.starts_with("/assets/");
     if let Some((file, encoding)) = find(files, name, headers) {
-        return Ok(respond(file, encoding, name, if is_asset { FOR_EVER } else { ASK_AGAIN }, headers));
+        return Ok(respond(file, encoding, name, if is_asset { CACHE_FOREVER } else { CACHE_REVALIDATE }, headers));
     }
     if is_asset {
         return Err(ApiError::new(
@@ -86,7 +86,7 @@ pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Re
         ));
     }
     match find(files, "index.html", headers) {
-        Some((page, encoding)) => Ok(respond(page, encoding, "index.html", ASK_AGAIN, headers)),
+        Some((page, encoding)) => Ok(respond(page, encoding, "index.html", CACHE_REVALIDATE, headers)),
         None => Ok(placeholder()),
     }
 }
@@ -104,7 +104,7 @@ fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(Console
     forms.next().or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
 }
 
-/// The program holds most files only in their compressed forms.
+/// Decompresses a file. The binary embeds most files only in compressed form.
 fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
     let packed = files(&[name, Encoding::Gzip.suffix()].concat())?;
     let mut bytes = Vec::new();
@@ -158,7 +158,7 @@ fn placeholder() -> Response {
     let mut response = Response::new(PLACEHOLDER.into());
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type("index.html")));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static(ASK_AGAIN));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static(CACHE_REVALIDATE));
     add_security_headers(headers);
     response
 }
@@ -220,7 +220,7 @@ mod tests {
                 coding,
                 "{accepted}"
             );
-            assert_eq!(response.headers()[CACHE_CONTROL], FOR_EVER);
+            assert_eq!(response.headers()[CACHE_CONTROL], CACHE_FOREVER);
             assert_eq!(response.headers()[VARY], "accept-encoding");
             assert_eq!(response.headers()[CONTENT_TYPE], "text/javascript; charset=utf-8");
             tags.insert(response.headers()[ETAG].clone().to_str().unwrap().to_owned());
@@ -241,7 +241,7 @@ mod tests {
         let first = get("/theme.js", &[]);
         assert_eq!(
             (first.status(), &first.headers()[CACHE_CONTROL]),
-            (StatusCode::OK, &HeaderValue::from_static(ASK_AGAIN))
+            (StatusCode::OK, &HeaderValue::from_static(CACHE_REVALIDATE))
         );
         let tag: &'static str = first.headers()[ETAG].to_str().unwrap().to_owned().leak();
         let weak: &'static str = format!("\"x\", W/{tag}").leak();

@@ -14,7 +14,7 @@ use crate::error::{ApiError, Code};
 use crate::rate_limit::LimitedAction;
 use crate::write::IdempotentWrite;
 
-/// Refuses at a host that cannot check users: it has no keys, or may lack their latest changes.
+/// Fails if this host cannot check users' credentials: it has no keys, or its log may be behind.
 pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
     check_role(app)?;
     app.ports.reads.confirm().await.map(drop).ok_or_else(no_leader_error)
@@ -58,7 +58,7 @@ pub(crate) async fn check_password(
     Ok(if is_right { key } else { None })
 }
 
-/// Asks for the password within a session, with the back-off of a sign-in.
+/// Checks the password of a user who is signed in, with the same back-off as a sign-in.
 pub(crate) async fn reauthenticate(
     app: &App,
     user: &User,
@@ -73,15 +73,15 @@ pub(crate) async fn reauthenticate(
     Ok(())
 }
 
-/// Ends the back-off after a right password or link.
+/// Resets the back-off after a correct password or password link.
 pub(crate) fn reset_back_off(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
     if app.take(LimitedAction::BackOffReset, user.id, rate_limited_customers(&user.profile.customers)) {
         app.auth.reset_back_off(from, account);
     }
 }
 
-/// Reads a second factor; the leader checks that it is unused. A wrong one is counted in the log
-/// before the answer, so that the limit holds over all hosts.
+/// Checks a second factor; the leader then checks that it is unused. A wrong one is counted in the
+/// log before the response is sent, so that the limit applies across all hosts.
 pub(crate) async fn check_factor(app: &App, user: &User, code: Option<String>) -> Result<Factor, ApiError> {
     let Some(held) = &user.totp else { return Ok(Factor::None) };
     let code = code.ok_or_else(|| {
@@ -117,7 +117,7 @@ pub(crate) fn link_hash(secret: &str) -> [u8; 32] {
     auth::digest(&[b"password link", secret.as_bytes()])
 }
 
-/// Binds a ciphertext to its user. Stored secrets open only with the same text.
+/// The text that binds a ciphertext to its user. A stored secret decrypts only with the same text.
 fn purpose(what: &str, user: UserId) -> String {
     format!("{what} of {user}")
 }

@@ -1,4 +1,4 @@
-//! Entity tags: a client that has an answer already gets `304 Not Modified`.
+//! Entity tags, so that a client whose cached response is current gets `304 Not Modified`.
 
 use http::HeaderMap;
 use http::header::IF_NONE_MATCH;

@@ -38,13 +38,12 @@ use crate::tls::{self, Transport, TransportError};
 
 /// How long the loop waits after a failed `accept`, for example without free file descriptors, so
 /// that it does not spin.
-const REST_AFTER_FAILURE: Duration = Duration::from_millis(50);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 #[derive(Debug, Error)]
 pub enum StartError {
     #[error("take over listening socket")]
     Listener(#[source] io::Error),
-    /// Neither TLS nor plain HTTP is possible as configured.
     #[error("prepare transport")]
     Transport(#[source] TransportError),
     #[error("start without randomness")]
@@ -102,8 +101,8 @@ impl SessionSources {
 }
 
 impl HttpServer {
-    /// Starts to serve on a bound socket, within a Tokio runtime. When `stop` turns true, it
-    /// accepts no more connections, and open requests get [`Limits::drain_time`] to end.
+    /// Starts to serve on a bound socket; needs a Tokio runtime. When `stop` turns true, the server
+    /// accepts no more connections, and open requests get [`Limits::drain_time`] to finish.
     pub fn start(
         listener: TcpListener,
         config: Config,
@@ -143,7 +142,7 @@ impl HttpServer {
         }
     }
 
-    /// Answers under these names from now on, and under those in the transport's certificate.
+    /// Replaces the accepted `Host` names with `names` and those in the transport's certificate.
     pub fn set_names(&self, names: Vec<String>, transport: &Transport) {
         *self.app.names.write().unwrap_or_else(PoisonError::into_inner) = AllowedHosts::new(names, transport);
     }
@@ -262,7 +261,8 @@ impl AcceptLoop {
         S::Error: std::error::Error + Send + Sync,
     {
         let remote = known.remote;
-        // Answers are small and event streams must not wait for a full segment.
+        // Disable Nagle's algorithm: responses are small, and events must not wait for a full
+        // segment.
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
         }
@@ -331,7 +331,7 @@ async fn accept(listener: &tokio::net::TcpListener) -> Option<(TcpStream, Socket
         Ok(accepted) => Some(accepted),
         Err(error) => {
             tracing::warn!(error = &error as &dyn std::error::Error, "accept a connection");
-            tokio::time::sleep(REST_AFTER_FAILURE).await;
+            tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             None
         }
     }

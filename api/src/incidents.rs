@@ -23,14 +23,14 @@ pub struct Incident {
     pub id: String,
     #[serde(rename = "type")]
     pub kind: String,
-    /// When it was noticed.
+    /// When the incident was noticed.
     pub at: String,
     pub cluster: String,
     /// The affected host.
     pub host: Option<String>,
     /// The affected address or network.
     pub address: Option<String>,
-    /// A sentence for people.
+    /// A human-readable sentence.
     pub text: String,
     /// The alert that has begun or ended, if the incident is one.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -38,7 +38,7 @@ pub struct Incident {
 }
 
 impl Incident {
-    /// The incident of an alert that is not in the log. It has the form of a recorded alert's.
+    /// The incident of an alert that is not in the log, in the same form as for a recorded alert.
     pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
         let DirectMessage { alert, is_end, at, .. } = message;
         let host = alert.host.map(|id| HostName { id: id.to_string(), name: alert.subject.name.clone() });
@@ -65,7 +65,7 @@ impl Incident {
     }
 }
 
-/// The incident of a message in the outbox; `entry` queued it. `None`: its cause was erased.
+/// The incident of the outbox message that `entry` queued; `None` if its cause was erased.
 pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &ClusterView) -> Option<Incident> {
     let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
     let entry = shown.as_ref();
@@ -131,7 +131,7 @@ pub(crate) fn of_event(
     })
 }
 
-/// The beginning of an alert has the alert's kind as its type.
+/// The incident of an alert event. When an alert begins, the incident's type is the alert's kind.
 fn of_alert(index: LogIndex, ordinal: u16, position: u16, envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
     let at = envelope.accepted_at;
     let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };

@@ -1,4 +1,4 @@
-//! All bounds of the server. The defaults are for production; tests shorten times.
+//! All limits of the HTTP server. The defaults are for production; tests shorten the timeouts.
 
 use std::time::Duration;
 
@@ -12,27 +12,28 @@ pub struct Limits {
     /// The maximum number of concurrent connections from one address (one /64 for IPv6). A browser
     /// opens six, and an office behind one address ten times that. Further ones are closed at once.
     pub connections_per_address: usize,
-    /// Further connections of this machine, which serve only its command line and its monitoring.
+    /// The number of extra connections from this machine, reserved for its command line and
+    /// monitoring.
     pub spare_connections: usize,
-    /// A TLS handshake must end within this.
+    /// The timeout for a TLS handshake.
     pub handshake_time: Duration,
-    /// A request's headers must arrive within this, counted from the connection's last answer.
+    /// The timeout for a request's headers, counted from the connection's last response.
     pub header_time: Duration,
     /// The maximum size of the request line and the headers together.
     pub header_bytes: usize,
     /// The maximum number of headers.
     pub headers: usize,
     pub body_bytes: usize,
-    /// A body must arrive within this.
+    /// The timeout for receiving a request's body.
     pub body_time: Duration,
     /// The maximum size of an imported file: as many lines as a list can hold, each of the greatest
     /// length. The file is not held in memory.
     pub file_bytes: usize,
-    /// A file must arrive within this.
+    /// The timeout for receiving an imported file.
     pub file_time: Duration,
     /// A connection is closed if its client reads nothing for this long.
     pub stalled_write_time: Duration,
-    /// After a request to stop, open requests have this long to end.
+    /// How long open requests may take to finish when the server stops.
     pub drain_time: Duration,
     /// The maximum number of the provider's streams on this host, and separately of the command
     /// line's.
@@ -46,8 +47,7 @@ pub struct Limits {
     /// The maximum number of messages queued for a slow reader of an event stream. Beyond it the
     /// client is disconnected, and can resume by id.
     pub stream_messages: usize,
-    /// A silent event stream gets a comment this often: proxies close idle connections later than
-    /// that.
+    /// An idle event stream gets a comment line this often, so that proxies do not close it.
     pub heartbeat: Duration,
     /// Event streams report the state of hosts at most this often.
     pub hosts_interval: Duration,

@@ -33,7 +33,7 @@ pub(crate) const fn heading(format: Format) -> &'static str {
     }
 }
 
-/// Writes a row as a line that can be read again.
+/// Writes a row as a line that can be imported again.
 pub(crate) fn write_line(format: Format, row: &ListRow<'_>, out: &mut String) {
     out.push_str(&address_text(row.network));
     let note = row.note.map(Text::as_note).unwrap_or_default();

@@ -23,7 +23,7 @@ use crate::ports::{ClusterView, DropDelays, HostView, MonitoringCounters};
 pub(crate) const PATH: &str = "/metrics";
 const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
-/// Answers a caller who may read metrics.
+/// Builds the response. The caller's permission has already been checked.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
     let text = exposition(&reads.cluster(), &reads.monitoring_counters(), &app.version, reads.now())
@@ -88,7 +88,7 @@ struct Exposition {
 }
 
 impl Exposition {
-    /// Begins a metric; its series must follow at once.
+    /// Starts a metric family. Its series must be written before the next family starts.
     fn family(&mut self, kind: Kind, name: &'static str, help: &str) -> Series<'_> {
         let kind = match kind {
             Kind::Counter => "counter",

@@ -1,5 +1,5 @@
-//! The API's answers for read models that no host serves, such as those that a command rebuilt from
-//! a log file.
+//! API responses built without a running host, for example from read models that a command has
+//! rebuilt from a log file.
 
 mod changes;
 mod hosting;

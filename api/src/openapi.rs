@@ -20,7 +20,7 @@ use crate::routes::{PREFIX, routes};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
-/// Each has a file in `openapi/operations/`.
+/// The areas of the API. Each has a file in `openapi/operations/`.
 const AREAS: [&str; 4] = ["access", "cluster", "compute", "protection"];
 
 type Object = Map<String, Value>;

@@ -1,6 +1,6 @@
-//! The command with which an update upgrades the packages of Debian and its relatives.
+//! The command that upgrades a guest's packages, on Debian and its derivatives.
 
-/// What the log names as the program of that command.
+/// The program name that the log records for the upgrade command.
 pub const PROGRAM: &str = "apt-get upgrade";
 /// The exit code with which the command fails if apt has not called dpkg.
 pub const UNCHANGED_EXIT_CODE: u8 = 75;

@@ -33,12 +33,12 @@ struct CachedRowOrder {
 #[derive(Clone, Default)]
 pub(crate) struct RowOrderCache(Arc<Mutex<VecDeque<CachedRowOrder>>>);
 
-/// The list that one request reads.
+/// The pagination state of one request.
 #[derive(Clone, Default)]
 pub(crate) struct Pages {
     row_orders: RowOrderCache,
     list: ListId,
-    /// The order that the reader has asked for.
+    /// The cached row order that the reader has selected with `as_of`.
     held: Option<(LogIndex, Arc<[u64]>)>,
 }
 

@@ -87,14 +87,14 @@ pub trait Submit: Send + Sync + 'static {
     /// Downloads the licence file with this key from the host's licence server.
     fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, LicenseFetchError>>;
 
-    /// Tests whether a host's firewall protects its telephone systems, or returns the state of such
-    /// a test.
+    /// Starts a test of whether a host's firewall protects its telephone systems, or returns the
+    /// state of such a test.
     fn test_protection(&self, host: HostId, step: TestStep)
     -> BoxFuture<'_, Result<ProtectionTest, Refusal>>;
 
     /// Rebuilds this host's projections from the log in the background, unless a rebuild is
-    /// running; returns its number since the host's start. No event: nothing changes if the
-    /// projections were right.
+    /// running. Returns the rebuild's number since the host's start. No event is logged, since
+    /// nothing changes if the projections were correct.
     fn rebuild(&self) -> u64;
 }
 
@@ -131,7 +131,7 @@ pub trait Reads: Send + Sync + 'static {
     /// The hosts as this one sees them.
     fn cluster(&self) -> ClusterView;
 
-    /// The applied index, and every change of it.
+    /// Watches the index of the last applied entry.
     fn subscribe(&self) -> watch::Receiver<LogIndex>;
 
     /// Applied entries after an index, at most `max`, in order.
@@ -150,10 +150,11 @@ pub trait Reads: Send + Sync + 'static {
     /// `None` if no quorum confirmed that in time.
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>>;
 
-    /// The smallest network with this address that this host never blocks, whatever the log says.
+    /// The smallest network that contains this address and that this host never blocks, whatever
+    /// the log says.
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork>;
 
-    /// Whether this host was told at its shell to block nothing (`palisade panic-open`).
+    /// Whether blocking was switched off at this host's shell (`palisade panic-open`).
     fn panic_opened(&self) -> Option<PanicOpened> {
         None
     }
@@ -167,10 +168,10 @@ pub trait Reads: Send + Sync + 'static {
     /// This host's counters since its start, for monitoring.
     fn monitoring_counters(&self) -> MonitoringCounters;
 
-    /// The background tasks of the host that answers, by name.
+    /// This host's background tasks, by name.
     fn background_tasks(&self) -> Vec<BackgroundTaskView>;
 
-    /// The processes of the host that answers.
+    /// This host's processes.
     fn processes(&self) -> Vec<ProcessView>;
 
     /// The network devices and SIP ports of this host's machine.
@@ -202,7 +203,7 @@ pub struct Ports {
     pub engines: Arc<dyn Engines>,
     /// Whether servers answer, and their phones.
     pub health: Arc<dyn Health>,
-    /// The histories of servers, and the load of hosts.
+    /// The resource usage of servers and hosts, current and past.
     pub resource_metrics: Arc<dyn ResourceMetrics>,
     /// Random bytes for session ids, passwords and command ids.
     pub random: Random,

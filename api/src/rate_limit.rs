@@ -17,8 +17,8 @@ pub(crate) enum LimitedAction {
     Refusal,
     /// A change, an export or an access to a server, each of which stays in the log for ever.
     Record,
-    /// A right password or link that ends a back-off. Without a limit, one customer could take all
-    /// attempts that the host allows.
+    /// A correct password or link that resets a back-off. Without a limit, one customer could use
+    /// up all sign-in attempts that the host allows.
     BackOffReset,
 }
 
@@ -58,19 +58,20 @@ impl RateLimitKey {
     }
 }
 
-/// When each bucket in use is full again. There are at most three for each user and each customer.
+/// Maps each bucket in use to the time when it is full again. Each user and each customer has at
+/// most three buckets.
 #[derive(Debug, Default)]
 pub(crate) struct RateLimiter(BTreeMap<RateLimitKey, Instant>);
 
 impl RateLimiter {
     /// Takes a token, if one is left.
     pub(crate) fn take(&mut self, key: RateLimitKey, now: Instant) -> bool {
-        self.forget_whole(now);
+        self.forget_full_buckets(now);
         self.spend(key, 1, now)
     }
 
-    /// Takes a token for a user's action, if one is left. The one of `customers` with the most
-    /// tokens pays too; for the provider the list is empty. A refusal costs nothing.
+    /// Takes a token for a user's action, if one is left. Of `customers`, which is empty for the
+    /// provider, the one with the most tokens is charged too. A refused action costs nothing.
     pub(crate) fn take_for(
         &mut self,
         action: LimitedAction,
@@ -78,7 +79,7 @@ impl RateLimiter {
         customers: &[String],
         now: Instant,
     ) -> bool {
-        self.forget_whole(now);
+        self.forget_full_buckets(now);
         let of_user = RateLimitKey::User(action, user);
         let all = RateLimitKey::AllCustomers(action);
         if self.full_after(&of_user, 1, now).is_none() {
@@ -95,7 +96,7 @@ impl RateLimiter {
         self.spend(of_user, 1, now)
     }
 
-    fn forget_whole(&mut self, now: Instant) {
+    fn forget_full_buckets(&mut self, now: Instant) {
         self.0.retain(|_, whole_at| now < *whole_at);
     }
 

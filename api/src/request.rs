@@ -35,7 +35,7 @@ pub(crate) struct Connection {
     pub(crate) stall_exemption: StallExemption,
 }
 
-/// Whether a proxy says that it passed the request on.
+/// Whether the headers show that a proxy forwarded the request.
 pub(crate) fn is_proxied(headers: &HeaderMap) -> bool {
     ["forwarded", "x-forwarded-for", "x-real-ip", "via"].iter().any(|name| headers.contains_key(*name))
 }
@@ -64,7 +64,7 @@ pub(crate) struct RequestIds {
 }
 
 impl RequestIds {
-    /// Starts at 1.
+    /// The first request gets the number 1.
     pub(crate) const fn new(prefix: u32) -> Self {
         Self { prefix, next: AtomicU64::new(1) }
     }
@@ -118,7 +118,8 @@ impl Body {
         Ok(read.freeze())
     }
 
-    /// Passes the body on part by part and keeps nothing. An error of `take` ends it.
+    /// Passes each chunk of the body to `take` without buffering. Stops at the first error of
+    /// `take`.
     pub(crate) async fn each_part(
         &mut self,
         take: impl FnMut(&[u8]) -> Result<(), ApiError>,
@@ -155,8 +156,8 @@ impl Body {
         Ok(())
     }
 
-    /// Refuses a body by its headers, before it is read. Nothing is ever decompressed. Returns
-    /// which of these content types it has.
+    /// Checks a body's headers before it is read, and returns which of `kinds` is its content type.
+    /// Bodies are never decompressed.
     pub(crate) fn declared<'a>(&self, headers: &HeaderMap, kinds: &[&'a str]) -> Result<&'a str, ApiError> {
         let text = |name| headers.get(name).and_then(|value: &http::HeaderValue| value.to_str().ok());
         self.check_declared_length(headers)?;
@@ -199,7 +200,7 @@ pub(crate) struct Request {
 }
 
 impl Request {
-    /// Reads the body, so that the request can be answered more than once.
+    /// Buffers the body, so that the handler can run more than once.
     pub(crate) async fn whole_body(&mut self) -> Result<Bytes, ApiError> {
         self.body.check_declared_length(&self.headers)?;
         self.body.read().await
@@ -219,7 +220,7 @@ impl Request {
         }
     }
 
-    /// The other end's address, canonical (no IPv4-mapped IPv6).
+    /// The peer's address, in canonical form (never IPv4-mapped IPv6).
     pub(crate) fn address(&self) -> IpAddr {
         self.connection.remote.ip().to_canonical()
     }

@@ -1,5 +1,5 @@
-//! Caches the results of searches through long lists, so that one search serves a reader who turns
-//! pages, and many readers with the same query.
+//! Caches the results of searches through long lists, so that one search serves all pages, and all
+//! readers with the same query.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,7 +22,7 @@ pub(crate) struct SearchCaches {
     pub(crate) countries: SearchCache<BlockedCountry>,
 }
 
-/// Results by their question, the latest last.
+/// Results by their query, the newest last.
 pub(crate) struct SearchCache<T>(Mutex<VecDeque<(String, Answer<T>)>>);
 
 type Answer<T> = Arc<OnceCell<Arc<Vec<T>>>>;
@@ -34,7 +34,7 @@ impl<T> Default for SearchCache<T> {
 }
 
 impl<T> SearchCache<T> {
-    /// The result for a question; `search` finds it, unless it is kept or being searched for.
+    /// The result of a query. Runs `search` unless the result is cached or already being computed.
     pub(crate) async fn get(
         &self,
         question: String,

@@ -34,7 +34,7 @@ impl SignInReporter {
             let submitted = app.ports.submit.submit(app.keys.own_command(number), by, body.clone()).await;
             match submitted {
                 Ok(_) => app.sign_ins().done(number),
-                // The log cannot take the note yet. Requeue it where it holds up no sign-in.
+                // The log cannot accept the note yet. Requeue it where it delays no sign-in.
                 Err(SubmitError::Rejected(refusal))
                     if refusal.code == "disk_low" && matches!(body, CommandBody::Account(_)) =>
                 {
@@ -46,7 +46,7 @@ impl SignInReporter {
                     }
                     return Err(SubmitError::Rejected(refusal));
                 }
-                // Drop the report: it would be refused again, and hold up the others.
+                // Drop the report: it would be refused again, and block the others.
                 Err(SubmitError::Rejected(refusal)) => {
                     tracing::warn!(
                         ?body,
@@ -62,8 +62,8 @@ impl SignInReporter {
         Ok(())
     }
 
-    /// The next report that waits, or else the end of this host's sessions that timed out, or else
-    /// the use of sessions, or else a note.
+    /// The next report, by priority: a queued one, the end of this host's expired sessions, the use
+    /// of sessions, an audit note.
     fn next(&self, host: HostId) -> Option<Report> {
         let app = &self.app;
         let now = self.app.clock();

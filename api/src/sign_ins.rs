@@ -14,8 +14,8 @@ use tokio::time::Instant;
 /// The maximum number of queued reports. A further one replaces the oldest, which the host's own
 /// log still has.
 const MOST_WAITING: usize = 4 * MAX_SESSIONS;
-/// The number of failures that are reported at once, so that a person's typing errors show one by
-/// one.
+/// The number of failures that are reported without delay, so that a user's typing errors appear
+/// one by one.
 const PROMPT_FAILURES: u32 = 10;
 /// Beyond [`PROMPT_FAILURES`], failures are summed up for this long, so that a guesser adds at most
 /// 288 entries a day.
@@ -24,19 +24,19 @@ const FAILURES_EVERY: Duration = Duration::from_secs(300);
 /// A command for the log.
 #[derive(Debug, Clone)]
 pub(crate) struct Report {
-    /// From 1; a repeated submission has the same number.
+    /// Counts from 1. A repeated submission has the same number.
     pub(crate) number: u64,
     pub(crate) by: Caller,
     pub(crate) body: CommandBody,
 }
 
-/// What the log does not have yet, and the counts since the start.
+/// The reports not yet in the log, and the counts of sign-ins since the host's start.
 #[derive(Debug, Default)]
 pub(crate) struct SignInQueue {
     waiting: VecDeque<Report>,
     numbered: u64,
     failures: Option<SignInsFailed>,
-    /// When all prompt reports of failures are available again.
+    /// When the allowance of [`PROMPT_FAILURES`] is full again.
     refilled_at: Option<Instant>,
     pub(crate) accepted: u64,
     pub(crate) refused: u64,

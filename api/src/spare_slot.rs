@@ -19,7 +19,7 @@ pub(crate) struct SpareSlot {
 }
 
 impl SpareSlot {
-    /// Ends the trial: the connection has brought a token.
+    /// Protects the slot from eviction, since the connection has presented a token.
     pub(crate) fn keep(&self) {
         self.is_kept.store(true, Ordering::Relaxed);
     }

@@ -22,8 +22,8 @@ pub(crate) struct StallGuard<S> {
     exemption: StallExemption,
 }
 
-/// Lifts the time limit of a connection while that carries a session of a server, whose
-/// reader may be a pager. Such sessions are counted, and end with their credential.
+/// Lifts a connection's write timeout while it carries a session inside a server, whose reader may
+/// be a pager. Such sessions are limited in number, and end with their credential.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StallExemption(Arc<AtomicBool>);
 
@@ -60,7 +60,7 @@ impl<S> StallGuard<S> {
         }
         ready!(self.timer.as_mut().poll(cx));
         if self.exemption.0.load(Ordering::Relaxed) {
-            // The timer starts again, so the limit holds once the exemption has ended.
+            // Restart the timer, so that the timeout applies once the exemption has ended.
             self.is_waiting = false;
             return self.guard(Poll::Pending, cx);
         }

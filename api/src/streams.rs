@@ -9,7 +9,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::connections::{OwnerSlot, OwnerSlots};
 use crate::limits::Limits;
 
-/// The caller for which a stream counts.
+/// The caller against whose limit a stream counts.
 #[derive(Debug)]
 pub(crate) enum StreamOwner {
     /// This host's command line.
@@ -28,7 +28,6 @@ pub(crate) struct StreamSlot {
     _of_owner: Option<OwnerSlot<CredentialId>>,
 }
 
-/// The open streams.
 #[derive(Debug)]
 pub(crate) struct Streams {
     limits: Limits,

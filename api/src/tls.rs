@@ -16,7 +16,6 @@ pub(crate) type CertificatesByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfi
 /// How the server is reached.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Transport {
-    /// HTTPS.
     Tls {
         /// The certificate and its chain.
         certificates_pem: Vec<u8>,
@@ -38,13 +37,11 @@ impl std::fmt::Debug for Transport {
 /// A transport that cannot be served.
 #[derive(Debug, Error)]
 pub enum TransportError {
-    /// Passwords would travel in clear.
+    /// Plain HTTP on this address would send passwords unencrypted over the network.
     #[error("plain http is for loopback addresses only, not for {0}")]
     PlainBeyondLoopback(SocketAddr),
-    /// The certificates are not PEM.
     #[error("read certificates")]
     Certificates(#[source] rustls::pki_types::pem::Error),
-    /// The key is not PEM.
     #[error("read private key")]
     Key(#[source] rustls::pki_types::pem::Error),
     /// Certificate and key do not belong together.
@@ -52,7 +49,7 @@ pub enum TransportError {
     Pair(#[source] rustls::Error),
 }
 
-/// Prepares the transport; `None`: plain HTTP.
+/// Builds the TLS acceptor; `None` for plain HTTP.
 pub(crate) fn acceptor(transport: &Transport, on: SocketAddr) -> Result<Option<TlsAcceptor>, TransportError> {
     match transport {
         Transport::PlainOnLoopback if on.ip().to_canonical().is_loopback() => Ok(None),

@@ -1,5 +1,5 @@
-//! What a caller sees of the log, the outbox and the tasks, which hold the people and servers of
-//! all customers.
+//! Filters the log, the outbox and the tasks for a caller, since they contain the users and servers
+//! of all customers.
 
 use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
@@ -46,7 +46,6 @@ const FOR_CUSTOMERS: [Kind; 28] = [
     Kind::CustomerUnblocked,
 ];
 
-/// A caller who reads.
 #[derive(Clone, Copy)]
 pub(crate) struct Viewer<'a> {
     pub(crate) rights: &'a Rights,
@@ -109,7 +108,8 @@ impl Viewer<'_> {
         Some(shown)
     }
 
-    /// An event that the caller sees may be about the servers of others too, as a run of a job is.
+    /// Whether the caller may see one subject of an event. A visible event, such as a job's run,
+    /// may also be about other customers' servers.
     fn sees_subject(self, subject: &EntrySubject, event: &Event) -> bool {
         let is_own = |customer: &str| self.rights.reaches(customer);
         if self.rights.reaches_all() {
@@ -123,7 +123,8 @@ impl Viewer<'_> {
         }
     }
 
-    /// Whether a customer sees an event. Takes out what it says of others.
+    /// Removes what an event says about other customers, and returns whether the customer may see
+    /// it.
     fn redact_for_customer(self, event: &mut Event, at: Timestamp) -> bool {
         let is_own = |name: &str| self.sees_customer(name, at);
         if let Event::Mail(event) = event
@@ -227,7 +228,8 @@ impl Viewer<'_> {
         }
     }
 
-    /// An event that names only an id or a name is hidden once the cluster has forgotten its owner.
+    /// Whether the caller may see an event about servers. One that names only an id or a name is
+    /// hidden once the cluster has forgotten its owner.
     fn sees_compute(self, event: &ComputeEvent, at: Timestamp) -> bool {
         use ComputeEvent as E;
         let compute = &self.views.compute;

@@ -16,7 +16,7 @@ use crate::ports::{NoRandomness, Ports, Random, SubmitError};
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 /// The maximum length of a key: enough for a UUID and a prefix.
 const LONGEST_KEY: usize = 128;
-/// A host remembers at least so many keys of clients, and at most twice as many: about 2 MiB.
+/// A host remembers at least this many idempotency keys, and at most twice as many: about 2 MiB.
 const REMEMBERED: usize = 8_192;
 
 /// Keys for requests without one. They must be unique, not secret: a random text for each run of
@@ -52,7 +52,7 @@ struct UsedKeys {
     older: BTreeMap<[u8; 32], [u8; 32]>,
 }
 
-/// A client's key, and the request for which it stands.
+/// A client's idempotency key, and the request that uses it.
 #[derive(Debug, Clone)]
 struct Claim {
     key: [u8; 32],
@@ -93,13 +93,13 @@ pub(crate) struct IdempotentWrite {
     key: String,
     /// The client, with its credential.
     by: Caller,
-    /// `None` if the key is not the client's.
+    /// `None` if the client has sent no key.
     claim: Option<Claim>,
 }
 
 impl IdempotentWrite {
-    /// Takes the client's key, or the next of `keys`. `request` is what tells one request from
-    /// another: caller, method, path, query and body.
+    /// Uses the client's key, or else the next of `keys`. `request` identifies the request: caller,
+    /// method, path, query and body.
     pub(crate) fn new(
         headers: &HeaderMap,
         keys: &IdempotencyKeys,
@@ -124,7 +124,8 @@ impl IdempotentWrite {
         Ok(self)
     }
 
-    /// For a request that cannot be compared with an earlier one: it leaves its key free.
+    /// Skips the check of the key and leaves it unused, for a request that cannot be compared with
+    /// an earlier one.
     pub(crate) fn unchecked(self) -> Self {
         Self { claim: None, ..self }
     }

@@ -104,7 +104,7 @@ pub fn seals<D: Disk>(disk: &D, data: &Path) -> Result<Vec<Seal>, ChapterError> 
     Ok(seals)
 }
 
-/// The seal after another one, if it is on this host; it must follow.
+/// Reads the next seal, if it is on this host, and checks that it chains to the previous one.
 pub fn next_seal<D: Disk>(
     disk: &D,
     data: &Path,

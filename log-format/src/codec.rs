@@ -26,13 +26,11 @@ pub enum StateError {
     /// The state is too large to be written.
     #[error("state does not fit into {MAX_STATE} bytes: {detail}")]
     TooLarge {
-        /// The encoder's message.
         detail: String,
     },
     /// The bytes do not decode.
     #[error("state does not decode: {detail}")]
     Damaged {
-        /// The decoder's message.
         detail: String,
     },
     /// Bytes are left over.
@@ -75,7 +73,7 @@ pub fn encode_named<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
     Ok(bytes)
 }
 
-/// Reads [`encode_named`].
+/// Decodes the output of [`encode_named`].
 pub fn decode_named<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> {
     rmp_serde::from_slice(bytes).map_err(|error| StateError::Damaged { detail: error.to_string() })
 }
@@ -119,7 +117,6 @@ pub enum CodecError {
     #[error("payload of {} does not decode: {detail}", kind.name())]
     Payload {
         kind: Kind,
-        /// The decoder's message.
         detail: String,
     },
     /// Bytes are left over.
@@ -132,7 +129,6 @@ pub enum CodecError {
     #[error("payload of {} does not fit into {MAX_PAYLOAD} bytes: {detail}", kind.name())]
     TooLarge {
         kind: Kind,
-        /// The encoder's message.
         detail: String,
     },
 }

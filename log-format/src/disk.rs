@@ -21,7 +21,6 @@ pub const SECTOR: usize = 512;
 
 /// A disk with directories and files.
 pub trait Disk: Send + Sync + 'static {
-    /// An open file.
     type File: DiskFile;
     /// Holds [`Disk::lock`] until it is dropped.
     type Lock: Send + Sync + 'static;
@@ -99,7 +98,6 @@ pub enum Access {
     ReadWrite,
 }
 
-/// An operation of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operation {
     CreateDir,
@@ -167,7 +165,6 @@ impl DiskError {
         self.source.kind() == io::ErrorKind::NotFound
     }
 
-    /// Whether the disk is full.
     pub fn is_full(&self) -> bool {
         matches!(self.source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
     }

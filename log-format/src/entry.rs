@@ -9,9 +9,7 @@ use crate::ids::{HostId, LogIndex, Term};
 /// A position in the Raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct LogPosition {
-    /// The entry's term.
     pub term: Term,
-    /// The entry's index.
     pub index: LogIndex,
 }
 
@@ -28,7 +26,7 @@ pub enum EntryKind {
     Normal,
     /// A single change of members.
     ConfChange,
-    /// A change of members in Raft's second layout.
+    /// A change of members in Raft's `ConfChangeV2` format.
     ConfChangeV2,
 }
 
@@ -37,7 +35,6 @@ pub enum EntryKind {
 pub struct LogEntry {
     pub index: LogIndex,
     pub term: Term,
-    /// The type of its data.
     pub kind: EntryKind,
     pub data: Vec<u8>,
 }
@@ -87,7 +84,7 @@ impl ConfState {
         }
     }
 
-    /// Reads [`ConfState::append_to`]; the lists must fill the slice.
+    /// Parses the output of [`ConfState::append_to`]. The lists must fill the slice.
     pub(crate) fn read(bytes: &[u8]) -> Option<Self> {
         let mut fields = Fields::new(bytes);
         let voters = fields.u16()?;

@@ -38,9 +38,9 @@ const SKEW: Duration = Duration::from_secs(2);
 /// An event with its metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Recorded {
-    /// When the sensing host saw it, by its own clock: for display and forensics only.
+    /// When the observing host saw the event, by its own clock. For display and forensics only.
     pub observed_at: Timestamp,
-    /// Only events in the erasable class have one; zero for the others.
+    /// Zero unless the event is in the erasable class.
     pub salt: Salt,
     pub event: Event,
 }
@@ -65,7 +65,7 @@ impl Recorded {
         events.into_iter().map(record).collect()
     }
 
-    /// The class in which it is stored: that of its kind, or the erasable one if it expires.
+    /// The class in which the event is stored: that of its kind, or the erasable one if it expires.
     pub fn class(&self) -> Class {
         let kind = self.event.kind();
         if kind.may_expire() && self.salt != Salt::default() { Class::Attack } else { kind.class() }
@@ -102,7 +102,7 @@ pub enum EnvelopeError {
     /// The class byte does not match the kind.
     #[error("event {ordinal} has class {class}, which is not that of its kind")]
     Class {
-        /// Which event of the envelope.
+        /// The event's position in the envelope.
         ordinal: u16,
         /// The byte found.
         class: u8,
@@ -123,7 +123,7 @@ pub enum EnvelopeError {
     /// An event's payload is wrong.
     #[error("event {ordinal}")]
     Event {
-        /// Which event of the envelope.
+        /// The event's position in the envelope.
         ordinal: u16,
         #[source]
         source: CodecError,

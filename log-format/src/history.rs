@@ -20,7 +20,8 @@ pub struct History<D: Disk> {
 struct Chapters<D: Disk> {
     /// The seals known so far, without gaps.
     seals: Vec<Seal>,
-    /// The open chapter and its next entry, so that reading on does not decompress from the start.
+    /// The open chapter and its next entry, so that sequential reads do not decompress from the
+    /// start.
     open: Option<(LogIndex, ChapterReader<D>)>,
 }
 
@@ -36,12 +37,11 @@ impl<D: Disk> History<D> {
         (&self.disk, &self.data)
     }
 
-    /// The reader of the write-ahead log.
     pub fn wal(&self) -> &WalReader<D> {
         &self.wal
     }
 
-    /// The term of an entry; `None` if it is not held.
+    /// The term of an entry; `None` if this host does not have it.
     pub fn term(&self, index: LogIndex) -> Option<Term> {
         self.wal.term(index)
     }
@@ -97,8 +97,8 @@ impl<D: Disk> History<D> {
         }
     }
 
-    /// The leading ones of these entries, read from the write-ahead log. A chapter from another
-    /// host may lack events that this host has yet to fold.
+    /// Reads the leading ones of these entries again from the write-ahead log, since a chapter from
+    /// another host may lack events that this host has yet to apply.
     fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
         let base = self.wal.base().index;
         let is_held =

@@ -11,12 +11,10 @@ macro_rules! number {
         pub struct $name($inner);
 
         impl $name {
-            /// Wraps a bare number.
             pub const fn new(value: $inner) -> Self {
                 Self(value)
             }
 
-            /// The bare number.
             pub const fn get(self) -> $inner {
                 self.0
             }
@@ -37,12 +35,10 @@ macro_rules! bytes16 {
         pub struct $name([u8; 16]);
 
         impl $name {
-            /// Wraps sixteen bytes.
             pub const fn new(bytes: [u8; 16]) -> Self {
                 Self(bytes)
             }
 
-            /// The sixteen bytes.
             pub const fn get(self) -> [u8; 16] {
                 self.0
             }
@@ -120,19 +116,17 @@ number!(
     Level(u32)
 );
 bytes16!(
-    /// The public name of a session or a token. It is random, never reused, and grants no access.
+    /// The public id of a session or a token. It is random, never reused, and grants no access.
     CredentialId
 );
 bytes16!(
-    /// A user's identity.
     UserId
 );
 bytes16!(
-    /// The public name of the key that seals one secret.
+    /// The public id of the key that seals one secret.
     SecretId
 );
 bytes16!(
-    /// A cluster's identity.
     ClusterId
 );
 bytes16!(
@@ -144,7 +138,7 @@ bytes16!(
     BlockId
 );
 bytes16!(
-    /// A join token's public name.
+    /// A join token's public id.
     JoinTokenId
 );
 bytes16!(
@@ -152,7 +146,6 @@ bytes16!(
     ServerId
 );
 bytes16!(
-    /// A task's identity.
     TaskId
 );
 bytes16!(
@@ -216,11 +209,12 @@ impl OriginSequence {
 /// Where a command entered the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Origin {
-    /// The host that received it.
+    /// The host that received the command.
     pub host: HostId,
     /// That host's incarnation.
     pub incarnation: Incarnation,
-    /// Its number among that incarnation's observations; zero for an administrator's command.
+    /// The command's number among that incarnation's observations; zero for an administrator's
+    /// command.
     pub sequence: OriginSequence,
 }
 

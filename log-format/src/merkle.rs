@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 /// A SHA-256 hash.
 pub type Hash = [u8; 32];
 
-/// Prefix of a leaf's bytes, so that a leaf cannot pass for a node.
+/// The prefix of a leaf's bytes, so that a leaf cannot be mistaken for a node.
 const LEAF: u8 = 0x00;
 /// Prefix of a node's two hashes.
 const NODE: u8 = 0x01;
@@ -23,7 +23,7 @@ fn node(left: Hash, right: Hash) -> Hash {
     Sha256::new_with_prefix([NODE]).chain_update(left).chain_update(right).finalize().into()
 }
 
-/// A complete subtree, which stands for its leaves once they are erased.
+/// A complete subtree, which replaces its leaves once they are erased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subtree {
     /// The subtree has two to the power of `height` leaves.
@@ -32,7 +32,6 @@ pub struct Subtree {
 }
 
 impl Subtree {
-    /// The number of its leaves.
     pub fn leaves(self) -> u64 {
         1_u64.checked_shl(self.height.into()).unwrap_or(u64::MAX)
     }
@@ -43,7 +42,7 @@ impl Subtree {
     }
 }
 
-/// A growing tree.
+/// A Merkle tree to which leaves are appended.
 #[derive(Debug, Clone, Default)]
 pub struct Tree {
     /// Roots of complete subtrees with their heights, highest first, as in the binary form of the
@@ -71,7 +70,6 @@ impl Tree {
         self.whole.push((height, hash));
     }
 
-    /// The number of leaves.
     pub fn leaves(&self) -> u64 {
         self.leaves
     }

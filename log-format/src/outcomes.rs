@@ -1,5 +1,5 @@
-//! What becomes of a telephone system's registrations and calls. Sensors find these outcomes, and
-//! alerts are made of them. They are in no event.
+//! Whether a telephone system's registrations and calls succeed. Sensors observe these outcomes,
+//! and alerts are derived from them. They are not stored in events.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::event::Text;
 /// Whether one part of a telephone system's service works.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome<Failure> {
-    /// Nothing shows that it works or fails. That ends no alert.
+    /// There is no evidence either way. This does not end an alert.
     #[default]
     Unknown,
     /// The part was seen to work, and nothing that had failed still fails.
@@ -17,7 +17,6 @@ pub enum Outcome<Failure> {
 }
 
 impl<Failure> Outcome<Failure> {
-    /// How it fails, if it does.
     pub const fn failure(&self) -> Option<&Failure> {
         if let Self::Fails(failure) = self { Some(failure) } else { None }
     }
@@ -28,22 +27,25 @@ impl<Failure> Outcome<Failure> {
 pub struct Outcomes {
     /// Whether the system responds to the requests of its own phones.
     pub responses: Outcome<()>,
-    /// Whether it accepts the registrations of phones that have worked; else its last status.
+    /// Whether the system accepts the registrations of phones that have worked. A failure has the
+    /// last SIP status.
     pub registrations: Outcome<u16>,
-    /// Whether it takes the calls of its phones and carriers; else its last status.
+    /// Whether the system accepts the calls of its phones and carriers. A failure has the last SIP
+    /// status.
     pub calls: Outcome<u16>,
-    /// Whether its carriers take its calls and answer its checks.
+    /// Whether the carriers accept the system's calls and answer its checks.
     pub carriers: Outcome<Vec<CarrierFailure>>,
-    /// Whether its trunks register.
+    /// Whether the system's trunks register.
     pub trunks: Outcome<Vec<CarrierFailure>>,
-    /// Whether its offices are there.
+    /// Whether the system's offices still have phones online.
     pub offices: Outcome<OfficesGone>,
 }
 
-/// Whether calls sound well, by the side that would be to blame; else how many lately did not.
+/// Whether the audio of calls is good, by the side that would be at fault. A failure has the number
+/// of recent bad calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AudioOutcomes {
-    /// The networks of its phones.
+    /// The networks of the system's phones.
     pub offices: Outcome<u32>,
     pub carriers: Outcome<u32>,
     /// The server or its host.
@@ -58,27 +60,27 @@ pub struct CarrierFailure {
     pub how: CarrierFault,
 }
 
-/// How the work with a carrier fails.
+/// How a carrier fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CarrierFault {
     /// The carrier refuses with this status.
     Refuses(u16),
     /// The carrier does not answer.
     Silent,
-    /// The system has let its registration run out.
+    /// The system has let its registration expire.
     Expired,
 }
 
 /// The offices of which no phone is left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfficesGone {
-    /// The number of their addresses.
+    /// The number of offices, counted by address.
     pub offices: u32,
     /// The number of their phones.
     pub phones: u32,
 }
 
-/// A part of the service whose remembered failures a person can dismiss.
+/// A part of the service whose remembered failures a user can dismiss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Part {
     /// [`Outcomes::responses`].

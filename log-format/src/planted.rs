@@ -1,4 +1,4 @@
-//! Which planted defect is on, in a build that has them (`simulation/bugs.txt`). Other builds do
+//! Switches for deliberate bugs that test the simulator (`simulation/bugs.txt`). Normal builds do
 //! not contain this module.
 
 use std::cell::Cell;
@@ -12,7 +12,7 @@ pub fn switch(name: Option<&'static str>) {
     ON.set(name);
 }
 
-/// Whether this one is on.
+/// Whether the named defect is switched on.
 pub fn is_on(name: &str) -> bool {
     ON.get() == Some(name)
 }

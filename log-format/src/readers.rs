@@ -1,7 +1,7 @@
 //! Who may read which text of an event. A text is hidden unless `marks.rs` marks it for the reader.
 //!
-//! [`Audience::hide`] takes the texts out of the events themselves, before anything makes fields,
-//! sentences, records or files of them. So the rule also holds for stored events, and for every
+//! [`Audience::hide`] removes the texts from the events themselves, before they are turned into
+//! fields, sentences, records or files. So the rule also applies to stored events, and to every
 //! form in which they leave the cluster.
 
 mod marks;
@@ -15,12 +15,12 @@ use crate::event::{ComputeEvent, Event, Kind, RecordCarried};
 
 pub use self::texts::{TextLocation, Rewrite};
 
-/// Stands for a text that the reader may not see.
+/// Replaces a text that the reader may not see.
 pub const HIDDEN: &str = "***";
-/// Stands for the path and the query of a shortened URL.
+/// Replaces the path and the query of a shortened URL.
 pub const LEFT_OUT: &str = "/***";
 
-/// A kind of reader. Each sees all that those before it see.
+/// A kind of reader. Each variant sees everything that the earlier ones see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Audience {
     /// A user who belongs to customers only.
@@ -44,7 +44,7 @@ pub enum Mark {
 }
 
 impl Audience {
-    /// Takes out of an entry the texts that this audience may not read.
+    /// Removes from an entry the texts that this audience may not read.
     pub fn hide(self, entry: &mut Envelope) {
         self.hide_in(entry.events.iter_mut().map(|recorded| &mut recorded.event));
     }
@@ -56,7 +56,7 @@ impl Audience {
         shown
     }
 
-    /// Takes such texts out of the events of one entry.
+    /// Removes the texts that this audience may not read from the events of one entry.
     pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
         rewrite_entry(events, &|place, text| self.shown(place, text));
     }
@@ -88,7 +88,7 @@ pub fn may_have_secret(event: &Event) -> bool {
     encoded.is_ok() && has_secret.get()
 }
 
-/// Rewrites the texts of one entry's events. An event that cannot take its new texts is erased.
+/// Rewrites the texts of one entry's events. An event that cannot be rewritten is erased.
 pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: Rewrite<'_>) {
     let mut parts = Vec::new();
     for event in events {

@@ -41,7 +41,7 @@ pub enum RecoverError {
     Exists {
         directory: PathBuf,
     },
-    /// Another process uses it.
+    /// Another process uses the log.
     #[error("{} is in use by another process", path.display())]
     InUse {
         /// The lock file.
@@ -77,7 +77,6 @@ pub enum RecoverError {
     /// The member list is not sorted, or too long.
     #[error("the initial members are not sorted, are repeated, or are too many")]
     Members,
-    /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
@@ -174,13 +173,13 @@ pub enum Evidence {
     /// The batch's records are damaged.
     #[error("its records are damaged")]
     BatchBody,
-    /// Another batch's header is in its place.
+    /// Another batch's header is at this batch's offset.
     #[error("the header of batch {batch} is in its place")]
     StrayHeader {
         /// The batch that the header names.
         batch: BatchNumber,
     },
-    /// The checksums are right and the contents are not.
+    /// The checksums are correct, but the contents are invalid.
     #[error("a bug of the writer: {0}")]
     Content(#[from] ContentError),
     /// The checksums are right and the batch cannot follow the one before it.
@@ -204,7 +203,7 @@ pub enum Ending {
     Suspect(Box<Damage>),
 }
 
-/// What is at one place of a file.
+/// The result of reading a file at one offset.
 pub(crate) enum Scanned {
     /// The expected batch.
     Batch { offset: u64, header: BatchHeader },
@@ -324,10 +323,10 @@ impl<F: DiskFile> FileScan<F> {
         Ok(if whole { Ok(header) } else { Err(BadBatch::Body(header)) })
     }
 
-    /// Judges the first bad place.
+    /// Applies the recovery rule to the first bad batch.
     fn judge(&mut self, bad: BadBatch) -> Result<FileEnd, DiskError> {
         let rest = self.scan_rest()?;
-        let has_no_header = self.is_all_but_zero()?;
+        let has_no_header = self.is_header_almost_zero()?;
         let header = match &bad {
             BadBatch::Body(header) => Some(*header),
             BadBatch::Nothing | BadBatch::Header | BadBatch::Stray(_) => None,
@@ -355,7 +354,7 @@ impl<F: DiskFile> FileScan<F> {
     /// Whether the header's sector has at most one nonzero byte. A header always has more, even
     /// slightly damaged: its magic alone has four. So this place was never written, and one byte of
     /// it rotted.
-    fn is_all_but_zero(&mut self) -> Result<bool, DiskError> {
+    fn is_header_almost_zero(&mut self) -> Result<bool, DiskError> {
         let sector = self.window.at(self.offset, SECTOR)?;
         Ok(sector.iter().filter(|byte| **byte != 0).count() <= 1)
     }
@@ -378,7 +377,7 @@ impl<F: DiskFile> FileScan<F> {
         Ok(!sector.is_some_and(all_zero))
     }
 
-    /// Examines everything from the bad place on.
+    /// Examines everything from the first bad batch on.
     fn scan_rest(&mut self) -> Result<Rest, DiskError> {
         let mut rest = Rest { is_zero: true, later: None, damaged_header: None, is_due_elsewhere: false };
         let mut offset = self.offset;
@@ -404,13 +403,13 @@ impl<F: DiskFile> FileScan<F> {
     }
 }
 
-/// The rest of a file after its first bad place.
+/// The rest of a file after its first bad batch.
 struct Rest {
     is_zero: bool,
     later: Option<Evidence>,
     /// Offset of a damaged header of this file.
     damaged_header: Option<u64>,
-    /// The expected batch is at another place: the disk wrote it there by mistake, and it may have
+    /// The expected batch is at another offset: the disk wrote it there by mistake, and it may have
     /// been acknowledged.
     is_due_elsewhere: bool,
 }

@@ -110,7 +110,6 @@ pub enum RepairError {
         /// The last name that was tried.
         path: PathBuf,
     },
-    /// The disk failed.
     #[error(transparent)]
     Disk(#[from] DiskError),
 }
@@ -260,7 +259,7 @@ fn fix<D: Disk>(
     }
 }
 
-/// The damaged batch is the one expected where the walk ended.
+/// Finds a repair for the damaged batch, which is the one expected where the walk ended.
 fn fix_batch<F: DiskFile>(walk: &Walk<F>) -> Result<Option<Fix>, DiskError> {
     let nonce = walk.tail.header.nonce;
     let due = walk.tail.next;

@@ -21,7 +21,7 @@ use crate::wal::{names, wal_directory};
 
 /// The file's name in the data directory.
 const NAME: &str = "reserve";
-/// Its name while it is being written; removed at the next start.
+/// The file's name while it is being written. Such a file is removed at the next start.
 const NAME_IN_MAKING: &str = "reserve.new";
 /// Bytes written at once.
 const PIECE: u64 = 1 << 20;
@@ -42,7 +42,7 @@ impl SpaceLimits {
     pub const RESERVE_BYTES: u64 = 16 << 20;
     /// 192 MiB: the spare log files and the one after them.
     pub const LOW_BYTES: u64 = 192 << 20;
-    /// File systems slow down beyond this, and an administrator needs some hours to react.
+    /// File systems slow down with less free space, and an administrator needs some hours to react.
     pub const LOW_PERCENT: u64 = 5;
 
     /// No disk is ever low, and there is no reserve.

@@ -23,9 +23,9 @@ const FIXED: usize = 346;
 pub struct PartSummary {
     /// Bytes before compression.
     pub raw: u64,
-    /// Leaves of its tree: entries, or events of the class.
+    /// The number of leaves in the file's Merkle tree: entries, or events of the class.
     pub leaves: u64,
-    /// The root of its tree.
+    /// The root of the file's Merkle tree.
     pub root: Hash,
 }
 
@@ -34,19 +34,20 @@ pub struct PartSummary {
 pub struct Seal {
     pub cluster: ClusterId,
     pub chapter: ChapterNumber,
-    /// Its first entry.
+    /// The chapter's first entry.
     pub first: LogPosition,
-    /// Its last entry.
+    /// The chapter's last entry.
     pub last: LogPosition,
-    /// When its first command was accepted; zero if it has no command.
+    /// When the chapter's first command was accepted; zero if it has no command.
     pub first_accepted: Timestamp,
-    /// When its last command was accepted; zero if it has no command.
+    /// When the chapter's last command was accepted; zero if it has no command.
     pub last_accepted: Timestamp,
-    /// Its entries without payloads, then the classes audit, control and attack.
+    /// The summaries of the entries without payloads, then of the classes audit, control and
+    /// attack.
     pub parts: [PartSummary; 4],
     /// The hash of the previous seal; zeros before the first.
     pub previous: Hash,
-    /// The members once its last entry is applied.
+    /// The members once the chapter's last entry is applied.
     pub members: ConfState,
 }
 
@@ -56,7 +57,7 @@ pub enum SealError {
     /// The bytes are damaged, or are something else.
     #[error("is not a seal, or is damaged: {0}")]
     Damaged(&'static str),
-    /// A newer version wrote them.
+    /// A newer version wrote the seal.
     #[error("has format {0}; a newer version of palisade wrote it")]
     Format(u16),
 }
@@ -67,9 +68,9 @@ impl Seal {
         Sha256::digest(self.hashed()).into()
     }
 
-    /// Whether this chapter continues `before`; `None` stands before the first. It may belong to
-    /// another cluster that was forced to continue from there; only the log can prove that
-    /// ([`crate::verify`]).
+    /// Whether this chapter continues `before`, which is `None` for the first chapter. It may
+    /// belong to another cluster that was forced to continue from there; only the log can prove
+    /// that ([`crate::verify`]).
     pub fn follows(&self, before: Option<&Self>) -> bool {
         let (chapter, last, hash) = before.map_or((0, LogIndex::default(), Hash::default()), |before| {
             (before.chapter.get(), before.last.index, before.hash())
@@ -79,7 +80,7 @@ impl Seal {
             && self.previous == hash
     }
 
-    /// Its bytes: the same on every host.
+    /// Encodes the seal. The bytes are the same on every host.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = self.hashed();
         bytes.extend(self.hash());

@@ -38,7 +38,7 @@ use segment::{Mark, Segment};
 
 /// First bytes of a spool's file.
 pub(crate) const SPOOL_MAGIC: [u8; 8] = *b"ELOGSPL\0";
-/// Its directory in the data directory.
+/// The spool's directory in the data directory.
 const DIRECTORY: &str = "spool";
 /// Suffix of a file that replaces another one; removed at the next start.
 const REWRITTEN_SUFFIX: &str = ".wal.new";
@@ -49,13 +49,12 @@ const UNKNOWN_LOSS: u64 = 1 << 40;
 /// An observation or action of a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SpoolRecord {
-    /// Its number, larger than that of every earlier record.
+    /// The record's number, larger than that of every earlier record.
     pub sequence: OriginSequence,
-    /// When, by the host's own clock.
+    /// The time of the observation, by the host's own clock.
     pub observed_at: Timestamp,
-    /// Whether it may be dropped.
     pub priority: Priority,
-    /// Its contents, opaque to the spool.
+    /// The contents, opaque to the spool.
     pub bytes: Vec<u8>,
 }
 
@@ -128,9 +127,9 @@ pub struct SpoolSetup {
     /// Numbers up to this one are not used again, so that records hidden by a damaged end have
     /// lower numbers.
     pub given_upto: OriginSequence,
-    /// No file is begun on a disk that is low by these limits: the rest belongs to the log.
+    /// No new file is started on a disk that is low by these limits, since the log needs the rest.
     pub limits: SpaceLimits,
-    /// Stamps for its files.
+    /// Supplies the nonce and time for each new file.
     pub stamps: Stamps,
 }
 
@@ -183,7 +182,7 @@ pub enum SpoolError {
         "the spool holds {bytes} bytes of reports that lead to blocks, which are never dropped; the limit is {limit}"
     )]
     Full {
-        /// Bytes of its files.
+        /// The size of the spool's files.
         bytes: u64,
         limit: u64,
     },
@@ -193,7 +192,7 @@ pub enum SpoolError {
         size: usize,
         limit: usize,
     },
-    /// The numbers do not rise. Nothing was written.
+    /// The record numbers do not increase. Nothing was written.
     #[error("record {found} after record {last}: numbers must rise")]
     Order {
         /// The record's number.
@@ -201,7 +200,7 @@ pub enum SpoolError {
         /// The number before it.
         last: OriginSequence,
     },
-    /// It belongs to another host.
+    /// The spool belongs to another host.
     #[error("{} belongs to {found}, not to {expected}: give this host its own data directory", file.display())]
     WrongIdentity {
         file: PathBuf,
@@ -209,7 +208,7 @@ pub enum SpoolError {
         /// The identity in the file.
         found: Box<WalIdentity>,
     },
-    /// A newer version wrote it.
+    /// A newer version wrote the spool.
     #[error("{} was written by a newer version of palisade ({what}): upgrade this host", file.display())]
     Version {
         file: PathBuf,
@@ -252,7 +251,7 @@ enum TailKnowledge {
     Unknown,
 }
 
-/// A place after the last batch of the last file.
+/// The position after the last batch of the last file.
 #[derive(Debug, Clone, Copy)]
 struct AppendPosition {
     offset: u64,

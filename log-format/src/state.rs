@@ -35,26 +35,24 @@ const STAGED: &str = "next.new";
 /// Names a saved state on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name {
-    /// The chapter at whose end it stands.
+    /// The chapter at whose end the state was saved.
     pub chapter: ChapterNumber,
-    /// Whether it lacks the attack log, and what was erased later.
+    /// Whether the state lacks the attack log, and what was erased later.
     pub is_past: bool,
 }
 
 impl Name {
-    /// The end of its file's name.
     pub const fn extension(self) -> &'static str {
         if self.is_past { "past" } else { "state" }
     }
 
-    /// Reads a file's name.
+    /// Parses a file name.
     pub fn parse(text: &str) -> Option<Self> {
         let (number, extension) = text.split_once('.')?;
         let chapter = ChapterNumber::new(u64::from_str_radix(number, 16).ok()?);
         Some(Self { chapter, is_past: extension == "past" }).filter(|name| name.to_string() == text)
     }
 
-    /// Its file.
     pub fn path(self, data: &Path) -> PathBuf {
         directory(data).join(self.to_string())
     }
@@ -70,33 +68,32 @@ impl std::fmt::Display for Name {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header {
     pub name: Name,
-    /// The form of the frames.
+    /// The version of the frames' format.
     pub form: u32,
-    /// The log's level there.
+    /// The log's level at the end of the chapter.
     pub level: Level,
     /// The chapter's last entry.
     pub last: LogIndex,
-    /// When the last command up to there was accepted.
+    /// When the last command up to that entry was accepted.
     pub at: Timestamp,
     /// The state has no attack data up to this entry.
     pub erased: LogIndex,
-    /// [`hash`] of its first frames.
+    /// The [`hash`] of the state's first frames.
     pub hash: Hash,
 }
 
 /// A saved state could not be written or read.
 #[derive(Debug, Error)]
 pub enum SavedError {
-    /// The disk failed.
     #[error("the files of saved states")]
     Disk(#[from] DiskError),
-    /// Its bytes are not those that were written.
+    /// The file's bytes are not those that were written.
     #[error("the saved state {0} is damaged: {1}")]
     Damaged(Name, String),
-    /// This version cannot read it.
+    /// A newer version wrote the state.
     #[error("a newer version of palisade wrote the saved state {0}")]
     Newer(Name),
-    /// Its bytes are sound, but are no state.
+    /// The file is undamaged, but does not decode as a state.
     #[error("the contents of a saved state")]
     Contents(#[from] StateError),
 }
@@ -134,7 +131,7 @@ pub fn stage<D: Disk>(disk: &D, data: &Path) -> Result<D::File, DiskError> {
     disk.create(&directory(data).join(STAGED))
 }
 
-/// Removes that file.
+/// Removes the staged file.
 pub fn unstage<D: Disk>(disk: &D, data: &Path) -> Result<(), DiskError> {
     disk::remove_if_there(disk, &directory(data).join(STAGED)).map(drop)
 }
@@ -223,7 +220,6 @@ impl Header {
 
 /// Reads the frames of a saved state. They are sound only once [`Reader::finish`] says so.
 pub struct Reader<F: DiskFile> {
-    /// The file's header.
     pub header: Header,
     decoder: Decoder<'static, BufReader<Source<F>>>,
 }

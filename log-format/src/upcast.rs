@@ -35,7 +35,7 @@ fn old(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
         (Kind::MailServerSet, 1) => {
             MailServerSet::from(unpack::<mail_v1::MailServerSet1>(kind, payload)?).into()
         }
-        // The same struct: its enums had fewer variants.
+        // These schemas have the same struct; only its enums had fewer variants.
         (Kind::NoteObserved, 1)
         | (Kind::AuthFailuresCounted, 2)
         | (Kind::AttackObserved | Kind::AddressBlocked | Kind::SettingsChanged, 3)

@@ -68,7 +68,7 @@ pub struct Report {
     pub witnessed: u64,
     /// Entries in chapters and in the write-ahead log, without replaced ones.
     pub entries: u64,
-    /// Events in them.
+    /// The number of events in those entries.
     pub events: u64,
     /// Events whose payloads are erased.
     pub erased: u64,
@@ -78,17 +78,16 @@ pub struct Report {
     pub last: LogPosition,
     /// Term, vote and commit index.
     pub hard_state: HardState,
-    /// The members.
     pub conf_state: ConfState,
-    /// How it ends.
+    /// How the log ends.
     pub ended: Ending,
     /// Problems, at most a hundred.
     pub problems: Vec<Problem>,
-    /// Further problems.
+    /// The number of problems beyond those in `problems`.
     pub more_problems: u64,
 }
 
-/// A problem of a log. A torn tail is none, because it was never acknowledged.
+/// A problem of a log. A torn tail does not count, because it was never acknowledged.
 #[derive(Debug, Error)]
 pub enum Problem {
     /// Acknowledged data is damaged.
@@ -115,7 +114,7 @@ pub enum Problem {
     Gap {
         /// The first missing entry.
         from: LogIndex,
-        /// The first entry that is held.
+        /// The first entry that the log still has.
         first: LogIndex,
     },
     /// A chapter differs from the seal in the log.
@@ -152,7 +151,7 @@ pub enum Problem {
     /// Entries from this one on could not be read.
     #[error("entry {index} cannot be read: {}", chain(source))]
     Unreadable {
-        /// The first of them.
+        /// The first unreadable entry.
         index: LogIndex,
         #[source]
         source: ReadError,

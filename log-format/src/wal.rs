@@ -252,8 +252,8 @@ impl<D: Disk> Wal<D> {
         spares::lock(&self.spares).step()
     }
 
-    /// Prepares the spare files on another thread. Without a spare file the writer must zero one
-    /// while commands wait. It must have ended before another process opens the log.
+    /// A handle that prepares the spare files on another thread. Without a spare file the writer
+    /// must zero one while commands wait. The thread must end before another process opens the log.
     pub fn spare_maker(&self) -> SpareMaker<D> {
         SpareMaker::new(Arc::clone(&self.spares))
     }
@@ -322,7 +322,8 @@ impl<D: Disk> Wal<D> {
         Ok(())
     }
 
-    /// Whether the batch may be delayed: it asks for it, and only the commit index moved.
+    /// Whether the batch may be delayed: it has `Durability::Later`, and only the commit index
+    /// moved.
     fn may_wait(&self, batch: &Batch<'_>) -> bool {
         batch.durability == Durability::Later
             && batch.entries.is_empty()
@@ -368,7 +369,8 @@ impl<D: Disk> Wal<D> {
     /// Continues in a new file. Spares that are begun afterwards have at least `spare_bytes`.
     fn roll(&mut self, spare_bytes: u64) -> Result<(), DiskError> {
         let base = self.index_mut().last();
-        // Held to the end: zeroing the next spare must not delay the syncs that commands wait for.
+        // Hold the lock to the end: zeroing the next spare must not delay the syncs that commands
+        // wait for.
         let pool = Arc::clone(&self.spares);
         let mut spares = spares::lock(&pool);
         let blank = spares.take()?;

@@ -12,7 +12,7 @@ const MAX_MESSAGE: usize = 1_023;
 /// The maximum length of the fields `cs1` to `cs6`, in characters.
 const MAX_STRING: usize = 4_000;
 
-/// The header has only our own words, so nothing in it needs an escape.
+/// Formats a record. The header contains no outside text, so it needs no escaping.
 pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
     let Record { seq, at, action, actor, request, result, .. } = record;
     let severity = match result {

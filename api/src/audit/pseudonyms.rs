@@ -6,22 +6,23 @@ use sha2::{Digest, Sha256};
 
 use super::json::target_names;
 
-/// Bytes of a pseudonym: ten million addresses share one with a chance of three in a million.
+/// The length of a pseudonym in bytes. Among ten million addresses, the chance of a collision is
+/// three in a million.
 const LENGTH: usize = 8;
-/// Kinds of targets whose names stay.
+/// The kinds of targets whose names are not replaced.
 const PLAIN_TARGETS: &[&str] = &["settings", "host", "chapter", "feed", "role", "authority", "geo-database"];
-/// Fields whose values stay, beside the modes of rules.
+/// The fields whose values are not replaced. The modes of rules are not replaced either.
 const PLAIN_FIELDS: &str = "at attack bad_registrations_per_minute block_scope block_seconds block_threshold \
     blocked blocked_user_agents blocks by_link cause count countries days entries evidence expires factor \
     feed_quorum geo has_password host known_user_agent last left_out level link_until list mode \
     needs_second_factor on_trial_until outcome password privileges read_only recovery_codes role rule \
     sanction scope second_factor since sip_ports status strikes until";
 
-/// Gives equal texts equal pseudonyms. Without the key they cannot be compared with a guess.
+/// Maps equal texts to equal pseudonyms. Without the key, a guess cannot be checked against one.
 pub struct Pseudonyms([u8; 32]);
 
 impl Pseudonyms {
-    /// Takes a random key, which is never kept.
+    /// `key` must be random, and is never stored.
     pub const fn new(key: [u8; 32]) -> Self {
         Self(key)
     }

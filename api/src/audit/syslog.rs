@@ -21,7 +21,7 @@ const MAX_SENTENCE: usize = 200;
 /// The frames of a record. A long one is split into several with the same `seq`, which share its
 /// targets and changes among them.
 pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -> String {
-    let text = marked(super::line(format, record, sealed), format);
+    let text = with_bom_or_as_ascii(super::line(format, record, sealed), format);
     let most = if format == Format::Cef { MAX_CEF_TEXT } else { MAX_TEXT };
     if most < text.len() && 1 < record.targets.len() + record.changes.len() {
         let mut first =
@@ -43,9 +43,9 @@ pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -
     format!("{} {message}", message.len())
 }
 
-/// Text in UTF-8 must begin with a byte-order mark (RFC 5424, 6.4), and JSON must not. So JSON
-/// becomes ASCII.
-fn marked(text: String, format: Format) -> String {
+/// Adds the byte-order mark that UTF-8 text needs (RFC 5424, 6.4). JSON must not have one, so it is
+/// escaped to ASCII instead.
+fn with_bom_or_as_ascii(text: String, format: Format) -> String {
     if text.is_ascii() {
         return text;
     }

@@ -13,7 +13,7 @@ use crate::ports::{NoRandomness, Random};
 /// first token.
 pub(crate) fn generate_token(command: CommandId, random: &Random) -> Result<(ApiTokenId, String), NoRandomness> {
     let id = base62(u128::from_be_bytes(command.get()), ID);
-    // A digit from 128 bits has no bias that matters.
+    // Each digit is reduced from 128 random bits, so its modulo bias is negligible.
     let secret = (0..SECRET).map(|_| Ok(base62(u128::from_be_bytes(generate(random)?), 1)));
     let text = format!("{PREFIX}{id}_{}", secret.collect::<Result<String, NoRandomness>>()?);
     Ok((ApiTokenId::parse(&id).ok_or(NoRandomness)?, format!("{text}{}", checksum(&text))))

@@ -16,7 +16,8 @@ use crate::connections::SourcePrefix;
 const FREE_ATTEMPTS: u32 = 3;
 /// The longest wait of one address.
 const LONGEST_WAIT: Duration = Duration::from_secs(60);
-/// The longest wait at one account: shorter, so that one address cannot take all its attempts.
+/// The longest wait for one account. It is shorter than an address's, so that one address cannot
+/// use up all of the account's attempts.
 const LONGEST_WAIT_OF_ACCOUNT: Duration = Duration::from_secs(8);
 /// After this long without an attempt an address starts from zero.
 const FORGET_AFTER: Duration = Duration::from_secs(15 * 60);
@@ -28,7 +29,7 @@ const SHARED_ATTEMPTS: u32 = 60;
 /// The shared allowance grows by one attempt this often: five hashes a second keep a core free.
 const REFILL: Duration = Duration::from_millis(200);
 
-/// How often an address tried, and when last.
+/// The number of attempts, and the time of the last one.
 #[derive(Debug, Clone, Copy)]
 struct Attempts {
     count: u32,
@@ -55,8 +56,8 @@ pub(super) struct BackOff {
 }
 
 impl BackOff {
-    /// Counts an attempt, or returns how long to wait. It counts before its outcome is known:
-    /// parallel attempts do not get around the limit.
+    /// Counts an attempt, or returns how long to wait. The attempt is counted before its outcome is
+    /// known, so that parallel attempts cannot bypass the limit.
     pub(super) fn admit(&mut self, from: IpAddr, now: Instant) -> Result<(), Duration> {
         let source_prefix = SourcePrefix::of(from);
         self.by_address.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);

@@ -12,7 +12,8 @@ use crate::error::{ApiError, Code};
 pub(crate) const CSRF_HEADER: HeaderName = HeaderName::from_static("x-csrf-token");
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
-/// Refuses a write whose headers name another site. Programs send neither header.
+/// Refuses a write whose `Sec-Fetch-Site` or `Origin` header indicates another site. Clients other
+/// than browsers send neither.
 pub(crate) fn check_origin(headers: &HeaderMap, cookie: Cookie) -> Result<(), ApiError> {
     if let Some(site) = text(headers, &SEC_FETCH_SITE)
         && !matches!(site, "same-origin" | "none")
@@ -25,7 +26,7 @@ pub(crate) fn check_origin(headers: &HeaderMap, cookie: Cookie) -> Result<(), Ap
     Ok(())
 }
 
-/// Refuses a write by cookie that does not repeat the session's token.
+/// Refuses a write that is authenticated by cookie but lacks the session's CSRF token.
 pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(), ApiError> {
     let token = text(headers, &CSRF_HEADER).unwrap_or_default();
     if bool::from(token.as_bytes().ct_eq(session.csrf_token.as_bytes())) {
@@ -36,7 +37,7 @@ pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(
 
 fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     let origin = text(headers, &ORIGIN).unwrap_or_default();
-    // A plain server may stand behind a proxy that adds TLS.
+    // A plain HTTP server may run behind a proxy that terminates TLS.
     let in_clear = || if cookie == Cookie::Loopback { origin.strip_prefix("http://") } else { None };
     let authority = origin.strip_prefix("https://").or_else(in_clear);
     match (authority, text(headers, &HOST)) {

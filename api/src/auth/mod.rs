@@ -50,7 +50,7 @@ pub(crate) const LOCAL: &str = "local";
 pub(crate) enum PresentedSecret {
     /// A cookie, which is not checked yet.
     Session(SessionKey),
-    /// The token of this host's command line, by its public name.
+    /// The token of this host's command line, by its public id.
     LocalToken(CredentialId),
     /// A text with the form of an API token, and its hash, which is not checked yet.
     ApiToken(ApiTokenId, [u8; 32]),
@@ -64,7 +64,7 @@ pub(crate) struct SignInOrigin {
     pub(crate) at: Timestamp,
 }
 
-/// Sessions, pending password and local token of one host.
+/// The sessions, pending one-time passwords and local token of one host.
 pub(crate) struct Auth {
     sessions: Mutex<Sessions>,
     /// Limits how many unknown cookies are checked with the leader at once.
@@ -78,7 +78,7 @@ pub(crate) struct Auth {
     /// behind guesses.
     pub(crate) hasher: password::Hasher,
     token: LocalToken,
-    /// The public name of `token`.
+    /// The public id of `token`.
     token_id: CredentialId,
     /// Grants access to `/metrics` only.
     metrics_token: LocalToken,
@@ -107,7 +107,7 @@ impl Auth {
         })
     }
 
-    /// Finds the caller. With a wrong bearer token a valid cookie does not count.
+    /// Extracts the request's credential. If a bearer token is wrong, a valid cookie is ignored.
     pub(crate) fn identify(&self, headers: &HeaderMap) -> Option<PresentedSecret> {
         if headers.contains_key(AUTHORIZATION) {
             let text = bearer(headers)?;
@@ -124,12 +124,12 @@ impl Auth {
         lock(&self.sessions)
     }
 
-    /// The kind of cookie, which follows the transport.
+    /// The kind of cookie, which depends on whether TLS is used.
     pub(crate) const fn cookie(&self) -> Cookie {
         self.cookie
     }
 
-    /// Whether the request has the token of monitoring.
+    /// Whether the request carries the token for `/metrics`.
     pub(crate) fn is_monitoring(&self, headers: &HeaderMap) -> bool {
         bearer(headers).is_some_and(|token| self.metrics_token.is(token))
     }
@@ -154,7 +154,7 @@ impl Auth {
         lock(&self.sessions).is_live(key.id, now)
     }
 
-    /// Opens a session for a pending password. A wrong password takes as long as the right one.
+    /// Opens a session with a one-time password. A wrong password takes as long as the right one.
     pub(crate) async fn sign_in(&self, password: String, arrival: SignInOrigin) -> Result<OpenedSession, ApiError> {
         lock(&self.one_time_back_off).admit(arrival.address, Instant::now()).map_err(too_many)?;
         if !self.passwords.spend(password, Instant::now()).await? {
@@ -177,7 +177,7 @@ impl Auth {
         account.map_or(Ok(()), |account| back_off.admit_account(account, now)).map_err(too_many)
     }
 
-    /// Forgets the attempts after a right password.
+    /// Resets the back-off after a correct password.
     pub(crate) fn reset_back_off(&self, from: IpAddr, account: Option<&str>) {
         lock(&self.back_off).reset(from, account);
     }
@@ -205,7 +205,7 @@ impl Auth {
         lock(&self.sessions).close(is_chosen);
     }
 
-    /// Makes a new pending password.
+    /// Issues a new one-time password.
     pub(crate) fn issue_password(&self) -> Result<String, NoRandomness> {
         self.passwords.issue(&self.random, Instant::now())
     }

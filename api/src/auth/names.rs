@@ -14,8 +14,8 @@ use super::cross_site::text;
 use crate::error::{ApiError, Code};
 use crate::tls::{CertificatesByName, Transport};
 
-/// Configured names, those in the certificate, `localhost`, and every IP address: an address cannot
-/// be pointed elsewhere.
+/// The names accepted in the `Host` header: configured names, those in the certificate,
+/// `localhost`, and every IP address, since an address cannot be rebound.
 pub(crate) struct AllowedHosts {
     names: Vec<String>,
     certificate: Option<CertificateDer<'static>>,
@@ -38,7 +38,7 @@ impl AllowedHosts {
             ApiError::new(Code::UnknownHost, "send one Host header, such as Host: 192.0.2.1:8443")
         })?;
         let name = authority.host().trim_matches(['[', ']']).trim_end_matches('.');
-        if self.has(name) || certified.read().is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase())) {
+        if self.allows(name) || certified.read().is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase())) {
             return Ok(());
         }
         let name = Text::new(name.as_bytes()).visible();
@@ -46,7 +46,7 @@ impl AllowedHosts {
         Err(ApiError::new(Code::UnknownHost, format!("'{name}' is not a name of this host; {advice}")))
     }
 
-    fn has(&self, name: &str) -> bool {
+    fn allows(&self, name: &str) -> bool {
         let Ok(parsed) = ServerName::try_from(name) else { return false };
         let is_certified = |certificate| {
             ParsedCertificate::try_from(certificate)

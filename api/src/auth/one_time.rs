@@ -20,12 +20,11 @@ const CHARACTERS: usize = 25;
 const GROUP: usize = 5;
 /// The maximum number of characters that are hashed. No password is longer.
 const LONGEST_INPUT: usize = 128;
-/// How long a password waits for its use.
+/// How long an unused password stays valid.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
 /// The maximum number of pending passwords. A further one replaces the oldest.
 pub(super) const MOST_PENDING: usize = 8;
 
-/// What is kept of an issued password.
 struct PendingPassword {
     hash: Hash,
     expires: Instant,

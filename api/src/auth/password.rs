@@ -11,7 +11,7 @@ use tokio::sync::Semaphore;
 
 use crate::error::{ApiError, Code};
 
-/// Characters of a user's password. Length is the only rule (NIST SP 800-63B).
+/// The allowed length of a password in characters. Length is the only rule (NIST SP 800-63B).
 const CHARACTERS: RangeInclusive<usize> = 12..=256;
 /// The maximum number of concurrent hashes. Each takes 19 MiB and some 30 ms of a core.
 const HASHES_AT_ONCE: usize = 2;
@@ -23,7 +23,7 @@ const SCHEME: u8 = 1;
 pub(super) type Hash = [u8; 32];
 pub(super) type Salt = [u8; 16];
 
-/// Hashes on other threads.
+/// Hashes passwords on blocking threads.
 pub(crate) struct Hasher {
     permits: Arc<Semaphore>,
 }
@@ -72,7 +72,7 @@ impl Hasher {
     }
 }
 
-/// Refuses a new password without quoting it.
+/// Checks the length of a new password. The error does not quote the password.
 pub(crate) fn check_length(password: &str) -> Result<(), ApiError> {
     let count = composed(password).chars().count();
     let fewest = CHARACTERS.start();

@@ -1,4 +1,4 @@
-//! Sessions from the log: those that another host has opened, or this one before its restart.
+//! Resumes sessions from the log: those opened by another host, or by this one before a restart.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use projections::read::ReadModels;
 use super::LoginSession;
 use crate::app::App;
 
-/// How long a host waits for the entry of a session that another host may just have opened.
+/// How long a host waits for the log entry of a session that another host may just have opened.
 const NEW_SESSION_WAIT: Duration = Duration::from_secs(2);
 /// The maximum number of unknown cookies that are checked with the leader at once. Anyone can send
 /// one, and each check takes a slot in the queue of the host's node.
@@ -50,7 +50,7 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
     for id in ids {
         let views = app.ports.reads.views();
         let Some((began, used_at)) =
-            views.sessions.get(id).filter(|(began, _)| holds_at(&views, began.host, this))
+            views.sessions.get(id).filter(|(began, _)| is_valid_at(&views, began.host, this))
         else {
             continue;
         };
@@ -63,10 +63,10 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
     }
 }
 
-/// Whether a session that `opener` has opened is valid at this host. A sensor-only host may be in
-/// foreign hands, so its sessions are valid nowhere else. It accepts no other sessions either,
+/// Whether a session that `opener` has opened is valid at this host. A sensor-only host may be run
+/// by a third party, so its sessions are valid nowhere else. It accepts no other sessions either,
 /// since it could not end them.
-fn holds_at(views: &ReadModels, opener: HostId, this: HostId) -> bool {
+fn is_valid_at(views: &ReadModels, opener: HostId, this: HostId) -> bool {
     let is_trusted = |host| views.hosts.get(host).is_some_and(|row| row.role != HostRole::SensorOnly);
     opener == this || is_trusted(opener) && is_trusted(this)
 }

@@ -41,14 +41,15 @@ const MOST_CLOSED: usize = 4 * MAX_SESSIONS;
 /// The values derived from the secret in a cookie. Only the browser has the secret itself.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct SessionKey {
-    /// The session's public name: 128 bits of the secret's hash.
+    /// The session's public id: 128 bits of the secret's hash.
     pub(crate) id: CredentialId,
-    /// Every write must repeat it in a header, so that other sites cannot write.
+    /// Every write must send this token in a header, so that other sites cannot write.
     pub(crate) csrf_token: String,
 }
 
 impl SessionKey {
-    /// The key for a cookie's secret. The time of looking up a hash reveals nothing about the secret.
+    /// Derives the key from a cookie's secret. Sessions are looked up by hash, so timing reveals
+    /// nothing about the secret.
     pub(crate) fn of(secret: &str) -> Self {
         let [hash, csrf] = [&b"session"[..], b"csrf"].map(|purpose| digest(&[purpose, secret.as_bytes()]));
         let id = CredentialId::new(hash.first_chunk().copied().unwrap_or_default());
@@ -64,17 +65,17 @@ impl fmt::Debug for SessionKey {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LoginSession {
-    /// Whether a user or a one-time password opened it.
+    /// Whether the session was opened by a user or with a one-time password.
     pub(crate) kind: CredentialKind,
-    /// Its public name, user and beginning, as the log gets them.
+    /// The session's public id, user and start time, as the log records them.
     pub(crate) record: SignedIn,
-    /// When it ends even if it is in use.
+    /// When the session ends even if it is in use.
     expires_at: Instant,
-    /// When it ends unless it is used.
+    /// When the session ends unless it is used.
     idle_deadline: Instant,
-    /// The last use that the log has, or that is on its way there.
+    /// The last use that was recorded in the log or queued for it.
     reported: Timestamp,
-    /// The address from which it was used last.
+    /// The address from which the session was last used.
     source: Option<IpAddr>,
     /// The customer against whose share the session counts; `None` for the provider.
     customer: Option<String>,
@@ -89,7 +90,7 @@ impl LoginSession {
         Self { kind, record, expires_at, idle_deadline, reported, source: None, customer: None }
     }
 
-    /// A session of the log, with its last reported use. `clock` is the time of day at `now`.
+    /// Rebuilds a session from the log. `clock` is the wall-clock time at `now`.
     pub(crate) fn of_log(
         kind: CredentialKind,
         record: SignedIn,
@@ -102,7 +103,7 @@ impl LoginSession {
         Self { kind, record, expires_at, idle_deadline, reported: used_at, source: None, customer: None }
     }
 
-    /// How long it lasts from `now` on if it is used.
+    /// The time from `now` until the session expires even if it is in use.
     pub(crate) fn remaining(&self, now: Instant) -> Duration {
         self.expires_at.saturating_duration_since(now)
     }
@@ -197,7 +198,7 @@ impl Sessions {
         displaced.map(|other| other.record.session)
     }
 
-    /// Finds a live session and counts this as its use. `clock` is the time of day at `now`.
+    /// Finds a live session and records a use of it. `clock` is the wall-clock time at `now`.
     pub(crate) fn touch(&mut self, id: CredentialId, clock: Timestamp, now: Instant) -> Option<LoginSession> {
         let session = self.by_id.get_mut(&id).filter(|session| session.is_live(now))?;
         session.idle_deadline = now + LONGEST_IDLE;
@@ -213,7 +214,6 @@ impl Sessions {
         std::mem::take(&mut self.used).into_iter().collect()
     }
 
-    /// Whether a session is live.
     pub(crate) fn is_live(&self, id: CredentialId, now: Instant) -> bool {
         self.by_id.get(&id).is_some_and(|session| session.is_live(now))
     }

@@ -15,7 +15,7 @@ async fn a_one_time_password_works_for_one_of_many_attempts() {
     for _ in 0..3 {
         let password = passwords.issue(&random, Instant::now()).unwrap();
         let spent = join_all((0..8).map(|_| passwords.spend(password.clone(), Instant::now()))).await;
-        // On a slow machine the last attempts are told that the host is busy.
+        // On a slow machine the last attempts fail because the host is busy.
         assert_eq!(spent.iter().filter(|spent| matches!(spent, Ok(true))).count(), 1);
     }
 }

@@ -22,7 +22,7 @@ pub(crate) fn seed_text(seed: &Seed) -> String {
     BASE32_NOPAD.encode(seed)
 }
 
-/// Reads [`seed_text`].
+/// Parses the output of [`seed_text`].
 pub(crate) fn read_seed(text: &str) -> Option<Seed> {
     BASE32_NOPAD.decode(text.as_bytes()).ok()?.try_into().ok()
 }
@@ -45,7 +45,7 @@ pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     (step.saturating_sub(1)..=step + 1).rfind(is_it)
 }
 
-/// The six digits of a step.
+/// The six-digit code of a time step.
 pub(crate) fn code(seed: &[u8], step: u64) -> Option<String> {
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, seed), &step.to_be_bytes());
     let start = usize::from(tag.as_ref().last()? & 0x0f);
@@ -57,7 +57,7 @@ pub(crate) fn generate_recovery_codes(random: &Random) -> Result<Vec<String>, No
     (0..RECOVERY_CODES).map(|_| generate_password(random)).collect()
 }
 
-/// A recovery code has 125 random bits, so it needs no slow hash.
+/// Hashes a recovery code. It has 125 random bits, so it needs no slow hash.
 pub(crate) fn recovery_hash(typed: &str) -> [u8; 32] {
     digest(&[b"recovery code", normalised(typed).as_bytes()])
 }

@@ -11,7 +11,7 @@ use projections::decide::Rights;
 
 use super::compute::{ComputeView, escape_for_display};
 
-/// An alert for a reader who may see the customers that `sees` accepts.
+/// Converts an alert for a reader who may see only the customers that `sees` accepts.
 pub(crate) fn for_reader(
     alert: &event::Alert,
     host: Option<HostName>,
@@ -44,7 +44,7 @@ pub(crate) fn for_reader(
     }
 }
 
-/// The privilege that shows an alert to the provider; `None`: it is about a server.
+/// The privilege that a provider's user needs to see an alert; `None` if it is about a server.
 const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
     match alert.subject.kind {
         SubjectKind::Server => None,
@@ -82,8 +82,8 @@ impl ComputeView<'_> {
         }
     }
 
-    /// An alert for a caller who [sees it](Self::sees_alert). It lists only the servers that are
-    /// asked for.
+    /// Converts an alert that the caller [may see](Self::sees_alert), listing only the requested
+    /// servers.
     pub(crate) fn alert(
         self,
         alert: &event::Alert,

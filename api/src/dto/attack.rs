@@ -1,4 +1,4 @@
-//! An attack, from an event or from the attack log: both hold the event itself.
+//! Converts attacks, from an event or from a row of the attack log.
 
 use api_types::Time;
 pub(crate) use api_types::cluster::HostName;
@@ -12,8 +12,7 @@ use super::shown;
 use crate::csv;
 use crate::ports::ClusterView;
 
-/// The attack on the wire. A row of the attack log is made of one event, so an event is shown
-/// by way of its row.
+/// Converts a row of the attack log. Each row is made from one event, so events use this too.
 pub(crate) fn attack(
     row: &AttackRow,
     view: &ClusterView,
@@ -76,7 +75,7 @@ pub(crate) fn attack(
     }
 }
 
-/// The first line of a file of attacks.
+/// The header line of a CSV file of attacks.
 pub(crate) const CSV_HEADING: &str = "at,accepted_at,source,source_port,country,victim,victim_port,type,rule,evidence,sanction,\
     scope,count,user_agent,known_user_agent,account,line,host,log_index,victim_name,victim_customer\n";
 
@@ -141,7 +140,7 @@ pub(crate) fn attack_source(row: &SourceRow) -> AttackSource {
     }
 }
 
-/// A removed host has no name.
+/// A host's id and name. A removed host has no name.
 pub(crate) fn host_name(id: HostId, view: &ClusterView) -> HostName {
     let known = view.hosts.iter().find(|host| host.id == id);
     HostName { id: id.to_string(), name: known.map(|host| host.name.clone()).unwrap_or_default() }

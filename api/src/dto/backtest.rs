@@ -1,4 +1,4 @@
-//! What other settings would have done.
+//! Converts backtests, which show what other settings would have done to past traffic.
 
 use std::net::IpAddr;
 

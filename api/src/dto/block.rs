@@ -57,7 +57,7 @@ pub(crate) struct BlockContext<'a> {
     pub(crate) view: &'a ClusterView,
 }
 
-/// Where an event stands in the log.
+/// The position of an event in the log.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry<'a> {
     pub(crate) index: LogIndex,

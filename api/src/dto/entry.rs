@@ -17,7 +17,7 @@ use super::shown;
 /// thousands.
 const MOST_FIELDS: usize = 256;
 
-/// An entry, with the names that hosts have now.
+/// Converts a log entry, using the hosts' current names.
 pub fn entry(index: LogIndex, envelope: &Envelope, views: &ReadModels) -> Entry {
     let Envelope { command, origin, accepted_at, events } = envelope;
     let name = views.hosts.get(origin.host).map(|row| shown(&row.name));

@@ -147,7 +147,7 @@ fn sentence(explanation: &read::Explanation<'_>, spared: Option<&ExemptNetwork>,
     }
 }
 
-/// The decision in one word, and its end.
+/// The decision, and when it expires.
 fn decision(verdict: Verdict) -> (Decision, Option<Time>) {
     match verdict {
         Verdict::NeverBlocked(_) => (Decision::NeverBlock, None),

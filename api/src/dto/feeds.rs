@@ -1,4 +1,4 @@
-//! Feeds: blocklists of others that the cluster follows.
+//! Converts feeds: third-party blocklists to which the cluster subscribes.
 
 use api_types::Time;
 use api_types::protection::{Feed, FeedFailure, FeedFile};

@@ -10,7 +10,7 @@ use super::block::actor_name;
 use super::shown;
 
 pub(crate) fn licensing(views: &ReadModels, now: Timestamp) -> Licensing {
-    // As for the rules, a clock that was turned back does not count.
+    // As in the leader's rules, a clock that was set back is ignored.
     let now = now.max(views.last_accepted_at());
     let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).count();
     Licensing { license: views.license.current().map(|license| in_force(license, now)), hosts }
@@ -32,7 +32,7 @@ fn in_force(license: &decide::License, now: Timestamp) -> License {
     }
 }
 
-/// The names of the hosts that answer.
+/// The names of the hosts that are reachable.
 pub(crate) fn active_hosts(views: &ReadModels) -> Vec<String> {
     let active = views.hosts.rows().filter(|row| row.state == HostState::Active);
     active.map(|row| shown(&row.name)).collect()

@@ -71,8 +71,7 @@ pub(crate) fn leave_out(answer: &mut Imported, line: usize, kind: LeftOutKind, r
     }
 }
 
-/// Whether two expiry times are equal to the microsecond, which is as precisely as clients see
-/// them.
+/// Whether two expiry times are equal to the microsecond, the precision that clients see.
 pub(crate) fn is_same_end(held: Option<Timestamp>, given: Option<Timestamp>) -> bool {
     let shown = |end: Option<Timestamp>| end.map(|end| end.nanos() / 1_000);
     shown(held) == shown(given)

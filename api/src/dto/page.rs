@@ -11,10 +11,10 @@ use crate::error::ApiError;
 const USUAL_PER_PAGE: usize = 50;
 /// The maximum number of rows on a page, which keeps an answer below a quarter of a megabyte.
 pub(crate) const MOST_PER_PAGE: usize = 200;
-/// Every row, for a list that has a bound of its own.
+/// Selects every row. For lists whose length is bounded anyway.
 pub(crate) const ALL: Page = Page { skip: 0, take: usize::MAX };
 
-/// Which rows the caller wants. Pages count from 1.
+/// Parses the paging parameters. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
     parse_up_to(MOST_PER_PAGE, page, per)
 }
@@ -53,7 +53,7 @@ pub(crate) fn parse_word<'a>(
     }
 }
 
-/// A part of a name to look for. Case does not count, and a blank is the same as a hyphen.
+/// A substring to search for in names. Case is ignored, and a space matches a hyphen.
 pub(crate) struct NameSearch(String);
 
 impl NameSearch {
@@ -65,7 +65,7 @@ impl NameSearch {
         composed(&text.to_lowercase()).replace(' ', "-")
     }
 
-    /// An empty search finds everything.
+    /// Whether `text` matches. An empty search matches everything.
     pub(crate) fn finds(&self, text: &str) -> bool {
         self.0.is_empty() || Self::plain(text).contains(&self.0)
     }

@@ -1,4 +1,4 @@
-//! The firewall's settings. Their form is checked here, their values by the leader.
+//! Converts the firewall's settings. Their syntax is checked here, and their values by the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -88,7 +88,7 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
     }
 }
 
-/// These settings with the members of a merge patch (RFC 7396). No setting can be removed.
+/// Applies a merge patch (RFC 7396) to the settings. No setting can be removed.
 pub(crate) fn patched(
     settings: &FirewallSettings,
     patch: Map<String, Value>,
@@ -267,7 +267,7 @@ fn narrow(field: &str, value: u64) -> Result<u32, ApiError> {
         .map_err(|_| ApiError::invalid_field(field, format!("{value} is too large; use a smaller number")))
 }
 
-/// A text that can be read back as it was sent: without invisible characters, and not too long.
+/// Accepts only a text that reads back unchanged: not too long, and without invisible characters.
 pub(crate) fn text(field: &str, given: &str) -> Result<Text, ApiError> {
     if Text::MAX_LENGTH < given.len() {
         let reason = format!("{} bytes are more than {}; shorten it", given.len(), Text::MAX_LENGTH);

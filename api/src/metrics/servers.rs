@@ -10,7 +10,6 @@ use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::ports::ServerHealth;
 
-/// What is known of one server.
 struct ServerMetrics<'a> {
     labels: String,
     state: ServerState,
@@ -18,11 +17,11 @@ struct ServerMetrics<'a> {
     memory_limit: u64,
     health: Option<&'a ServerHealth>,
     metrics: Option<&'a ServerFigures>,
-    /// The ages in seconds of its newest copy and its newest backup.
+    /// The ages of the server's newest replica and newest backup, in seconds.
     copy_age: Option<u64>,
     backup_age: Option<u64>,
     is_copy_late: Option<bool>,
-    /// The outages of this month, and the time in which it has served.
+    /// This month's downtime, and the time for which the server has been in service.
     month: (projections::decide::Downtime, std::time::Duration),
 }
 
@@ -206,7 +205,7 @@ fn machine(to: &mut Exposition, load: &HostLoad) {
         .each("over", ["1m", "5m", "15m"].into_iter().zip(load.load_average.into_iter().flatten()));
 }
 
-/// A percentage with two decimals at most, as a share of 1.
+/// Converts a percentage with at most two decimals to a ratio from 0 to 1.
 fn ratio(percent: f64) -> f64 {
     (percent * 100.0).round() / 10_000.0
 }

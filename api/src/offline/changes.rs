@@ -29,7 +29,7 @@ const NAMES: [&str; 3] = ["name", "email", "kind"];
 const VOLATILE_MEMBERS: [&str; 6] =
     ["age_seconds", "duration_ms", "usual_duration_ms", "next_run_at", "next_24_hours", "last_run"];
 
-/// What differs between two times. An item has the members of its view.
+/// The differences between two times. Items have the same JSON members as in their view.
 #[derive(Debug, Serialize)]
 pub struct Changes {
     /// The lists, by the names of their views.
@@ -43,18 +43,17 @@ pub struct Changes {
 /// What differs in one list.
 #[derive(Debug, Serialize)]
 pub struct ListChanges {
-    /// Items that only the second time has.
+    /// Items that exist only at the second time.
     pub added: Vec<Value>,
-    /// Items that only the first time has.
+    /// Items that exist only at the first time.
     pub removed: Vec<Value>,
-    /// Items that both have.
+    /// Items that exist at both times, but differ.
     pub changed: Vec<ChangedItem>,
 }
 
-/// An item with other members than before.
 #[derive(Debug, Serialize)]
 pub struct ChangedItem {
-    /// An object of the members that identify it.
+    /// A JSON object with the members that identify the item.
     #[serde(flatten)]
     pub names: Value,
     /// The members that differ, by name.
@@ -72,7 +71,7 @@ fn as_object<S: Serializer>(pairs: &[(impl Serialize, impl Serialize)], out: S) 
     out.collect_map(pairs.iter().map(|(name, value)| (name, value)))
 }
 
-/// Compares two times.
+/// Compares the read models of two points in time.
 pub fn changes(
     before: (&ReadModels, Timestamp),
     after: (&ReadModels, Timestamp),
@@ -128,7 +127,7 @@ fn member_of(item: &Value, name: &str) -> Value {
     item.get(name).cloned().unwrap_or_default()
 }
 
-/// The members that differ, each with what it was and what it is.
+/// The members that differ, each with its old and new value.
 fn members(before: &Value, after: &Value) -> Vec<(String, Change)> {
     let after = after.as_object().into_iter().flatten();
     let pairs = after.map(|(name, now)| (name, member_of(before, name), now));

@@ -15,7 +15,8 @@ use super::Object;
 /// Adds the schema of one type, and those of its members.
 type AddSchema = fn(&mut SchemaGenerator) -> Schema;
 
-/// An answer has all its members, also those that are null. A request may leave members out.
+/// All schemas by name. In a response every member is present, even if null; a request may omit
+/// members.
 pub(super) fn schemas() -> impl Iterator<Item = (String, Value)> {
     let mut settings = SchemaSettings::draft2020_12().with_transform(RecursiveTransform(restyle));
     settings.definitions_path = "/components/schemas".into();
@@ -23,7 +24,7 @@ pub(super) fn schemas() -> impl Iterator<Item = (String, Value)> {
     let answers = definitions(settings.clone().for_serialize(), &answers);
     let requests = [access::REQUESTS, cluster::REQUESTS, compute::REQUESTS, protection::REQUESTS].concat();
     let mut requests = definitions(settings.for_deserialize(), &requests);
-    // A type such as `Privilege` is the same in both.
+    // Keep only one schema for a type that is the same in requests and responses.
     requests.retain(|name, schema| answers.get(name) != Some(schema));
     answers.into_iter().chain(requests)
 }
@@ -43,7 +44,7 @@ fn restyle(schema: &mut Schema) {
     // Defaults only help a client to read an older host's answer, and openapi-typescript would make
     // each member with a default required in a request.
     schema.shift_remove("default");
-    // The width of a Rust number is no promise of the API.
+    // The width of a Rust integer is not part of the API's contract.
     if is("integer") {
         let format = schema.insert("format".to_owned(), json!("int64")).unwrap_or_default();
         let widest = [("uint8", 255), ("uint16", 65_535)].into_iter().find(|(name, _)| format == *name);

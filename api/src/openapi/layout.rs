@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-/// A longer array or object gets a line for each of its parts.
+/// An array or object whose text is longer than this is written with one line for each element.
 const LONGEST_INLINE: usize = 140;
 
 pub(super) fn text(value: &Value) -> String {

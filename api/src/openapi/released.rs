@@ -47,7 +47,7 @@ fn fixture() -> String {
     format!("{ROOT}/golden/released.txt")
 }
 
-/// These lines have a test of their own, in `src/commands/released.rs`.
+/// Whether a line is about the command line. Such lines are tested in `src/commands/released.rs`.
 fn is_command(line: &str) -> bool {
     line.starts_with("palisade")
 }
@@ -69,8 +69,8 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
     lost
 }
 
-/// A response or a body may have another schema than before, if that promises all that the former
-/// one does.
+/// Whether a promise is kept. A response or body may switch to another schema, if that schema keeps
+/// all promises of the former one.
 fn is_kept(word: &str, promises: &BTreeSet<String>, all: &Inventory) -> bool {
     let is_whole = word.starts_with('2') || word.starts_with("body>");
     if !is_whole { return promises.contains(word); }
@@ -94,7 +94,7 @@ fn inventory(document: &Value) -> Inventory {
     all
 }
 
-/// Its parameters, its body, its statuses, and the schemas of its successful answers.
+/// An operation's promises: its parameters, body, statuses and the schemas of successful responses.
 fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
     let mut words = BTreeSet::new();
     for parameter in items(&operation["parameters"]) {

@@ -11,7 +11,7 @@ pub type ChunkStream = mpsc::Receiver<Result<Vec<u8>, PastError>>;
 
 /// Reads the audit log of this host.
 pub trait AuditLog: Send + Sync + 'static {
-    /// Finds records with bounded work; [`Found::next`] says where the search goes on.
+    /// Searches a bounded part of the log. [`Found::next`] says where to continue.
     fn records(&self, query: Query) -> BoxFuture<'_, Result<Found, PastError>>;
 
     /// Writes the file that `palisade audit verify` checks, as fast as its chunks are read. Only

@@ -12,25 +12,25 @@ pub enum RunsOn {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackgroundTaskActivity {
     Runs,
-    /// It waits for the log to advance or for its next time.
+    /// The task waits for a new log entry or for its next scheduled run.
     Waits,
     /// The task runs only on the leader, and another host leads.
     StandsBy,
 }
 
-/// How a background task of a host is doing.
+/// The status of one background task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackgroundTaskView {
     pub name: &'static str,
     pub runs_on: RunsOn,
     pub activity: BackgroundTaskActivity,
-    /// How often it ran since the host's start.
+    /// The number of runs since the host's start.
     pub runs: u64,
     /// When the last run ended.
     pub last_run: Option<Timestamp>,
     /// What went wrong in the last run.
     pub problem: Option<String>,
-    /// What long work remains.
+    /// A description of the remaining work, if it takes long.
     pub progress: Option<String>,
 }
 

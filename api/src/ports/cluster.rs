@@ -14,7 +14,7 @@ pub struct FeedListing {
     pub feed: Text,
     /// The feed's entry: the address, or a network that contains it.
     pub network: IpNet,
-    /// What happens to the addresses that it lists.
+    /// What happens to the addresses that the feed lists.
     pub mode: RuleMode,
 }
 
@@ -28,13 +28,13 @@ pub struct ExemptNetwork {
 /// Why a host never blocks a network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExemptReason {
-    /// Its configuration names it.
+    /// The host's configuration names the network.
     Configuration,
-    /// It is an address of a host name in its configuration.
+    /// A DNS name in the host's configuration resolves to this address.
     Name(String),
-    /// It is a gateway or resolver of the host.
+    /// The address is a gateway or DNS resolver of the host.
     System,
-    /// A user is signed in from there.
+    /// A user is signed in from this address.
     SignIn,
 }
 
@@ -62,23 +62,23 @@ pub struct StateHash {
 pub struct ProjectionView {
     /// Name, version, applied index and state hash.
     pub progress: Progress,
-    /// Entries that the cluster has committed and this host has not applied.
+    /// The number of entries that the cluster has committed and this host has not applied.
     pub lag: u64,
-    /// The last entry of its last checkpoint.
+    /// The last entry in the projection's latest checkpoint.
     pub checkpoint: Option<LogIndex>,
     pub rebuild: Option<RebuildView>,
-    /// Number and end of the last rebuild since the host's start.
+    /// The number and outcome of the last rebuild since the host's start.
     pub last_rebuild: Option<(u64, RebuildEnd)>,
-    /// The entry at which it last differed from the log, since the host's start.
+    /// The entry at which the projection last differed from the log, since the host's start.
     pub diverged_at: Option<LogIndex>,
 }
 
 /// A running rebuild.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RebuildView {
-    /// Its number since the host's start.
+    /// The rebuild's sequence number since the host's start.
     pub number: u64,
-    /// The last entry that it has read.
+    /// The last entry that the rebuild has read.
     pub folded: LogIndex,
 }
 
@@ -95,7 +95,7 @@ pub enum RebuildEnd {
         /// The entry at which the rebuilt state replaced the old one.
         index: LogIndex,
     },
-    /// The old state stays.
+    /// The rebuild failed, and the old state is kept.
     Failed {
         detail: String,
     },

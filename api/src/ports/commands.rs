@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 use projections::decide::Refusal;
 use thiserror::Error;
 
-/// What to do about a test of protection.
+/// The requested action on a protection self-test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TestStep {
     Start,
@@ -26,9 +26,9 @@ pub enum GeoSource {
 /// What to do if a new database moves many addresses to other countries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnSuspiciousDatabase {
-    /// Refuse it, with the numbers.
+    /// Refuse the database, and report how many addresses would move.
     Refuse,
-    /// Accept it: an administrator has confirmed it.
+    /// Accept the database, since an administrator has confirmed it.
     Accept,
 }
 
@@ -36,33 +36,33 @@ pub enum OnSuspiciousDatabase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GeoDatabase {
     pub file: SharedFile,
-    /// When its publisher built it.
+    /// When the publisher built the database.
     pub built_at: Timestamp,
 }
 
 /// A command that took effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Accepted {
-    /// The entry with its events, which this host has applied.
+    /// The log entry with the command's events. This host has applied it.
     pub index: LogIndex,
 }
 
 /// Why a command did not take effect, or may not have.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SubmitError {
-    /// A rule refused it. It did not take effect.
+    /// A rule refused the command, so it did not take effect.
     #[error("refused by a rule")]
     Rejected(Refusal),
-    /// There is no leader. It did not take effect.
+    /// There is no leader, so the command did not take effect.
     #[error("no leader")]
     NoLeader {
         /// The host that may be leader, if one is known.
         hint: Option<HostId>,
     },
-    /// It may or may not have taken effect; the same id may be submitted again.
+    /// The command may or may not have taken effect. It is safe to submit the same id again.
     #[error("outcome unknown")]
     Unknown,
-    /// Overload. It did not take effect.
+    /// The command did not take effect because of overload.
     #[error("busy")]
     Busy,
 }

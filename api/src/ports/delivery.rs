@@ -25,11 +25,11 @@ pub trait Delivery: Send + Sync + 'static {
     fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest>;
 }
 
-/// How a test went.
+/// The result of a test mail or a test of the webhook.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeliveryTest {
-    /// What both sides said, safe to show.
+    /// The dialogue between client and server, safe to show.
     pub dialogue: Vec<String>,
-    /// Why it failed; `None`: the server accepted the message.
+    /// Why the test failed; `None` if the server accepted the message.
     pub error: Option<String>,
 }

@@ -23,7 +23,7 @@ pub const TEST_ACCOUNT_PASSWORD: &str = "password for test calls";
 /// The purpose for which the key of a new shared pool is sealed.
 pub const CEPH_KEY: &str = "key of a pool of Ceph";
 
-/// A session that an engine service has accepted. Dropping it cuts the session.
+/// A session that an engine service has accepted. Dropping this value ends the session.
 #[derive(Debug)]
 pub struct GuestSession {
     /// Frames to the service.
@@ -40,14 +40,14 @@ pub trait Engines: super::Remotes {
     /// The size of a host's pools; empty if it does not answer.
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>>;
 
-    /// What a server uses on its host.
+    /// A server's resource usage on its host.
     fn usage(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<Usage>>;
 
-    /// Who has reached the ports of a server on its host; `None` if that is unknown.
+    /// The addresses that have reached a server's ports; `None` if they are unknown.
     fn port_visits(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<PortVisits>>;
 
-    /// Has a server's host call its echo, which takes up to half a minute. An error means that no
-    /// call was made.
+    /// Makes a server's host place a test call to the server's echo extension, which takes up to
+    /// half a minute. An error means that no call was made.
     fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>>;
 
     /// Has a host record its engine service's current capabilities, for example after an
@@ -66,7 +66,7 @@ pub trait Engines: super::Remotes {
         addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>>;
 
-    /// Measures the link from one host to another. Errors are for people.
+    /// Measures the link from one host to another. Errors are texts for users.
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
 
     /// Opens a session with the engine service of a host. At a server's own host, the provider's

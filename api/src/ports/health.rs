@@ -1,4 +1,4 @@
-//! What hosts see of the service of their servers and telephone systems. None of it is in the log.
+//! Live health data about servers and telephone systems. None of it is in the log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,19 +34,20 @@ pub struct ServerHealth {
     pub log_since: Timestamp,
     /// Whether the server serves; `None` if the engine service does not report that.
     pub condition: Option<ServerCondition>,
-    /// Its phones, calls and trunks.
+    /// The server's phones, calls and trunks.
     pub service: Service,
     /// The times when the server stopped without being asked to.
     pub endings: Option<ServerEndings>,
-    /// Whether its port shows it on the network.
+    /// Whether the server is on the network, judging by its port.
     #[serde(default)]
     pub connection: Option<Connection>,
-    /// The last hour of its offices and trunks, for this host's own metrics.
+    /// The call quality of the server's offices and trunks in the last hour, for this host's
+    /// metrics.
     #[serde(skip)]
     pub peers: Vec<QualitySeries>,
 }
 
-/// Which phones a host is to list.
+/// A filter for the phones that a host lists.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneQuery {
     /// List the phones of these servers of the host.
@@ -59,7 +60,7 @@ pub struct PhoneQuery {
     pub take: usize,
 }
 
-/// What a host is to find in its records of calls.
+/// A query of a host's call records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallQuery {
     /// The systems, each with its customer. Only [`CallQuestion::List`] has several.
@@ -67,7 +68,7 @@ pub struct CallQuery {
     pub question: CallQuestion,
 }
 
-/// What is asked about calls. Times are in microseconds.
+/// The kind of a [`CallQuery`]. Times are in microseconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallQuestion {
     /// The newest calls.
@@ -84,7 +85,7 @@ pub enum CallQuestion {
     },
 }
 
-/// What one host has found.
+/// One host's reply to a [`CallQuery`].
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CallAnswer {
@@ -101,15 +102,15 @@ pub struct CallAnswer {
     pub lacks: Vec<(HostId, CallGap)>,
 }
 
-/// Asks the cluster's hosts. The implementation limits the time.
+/// Fetches health data from the cluster's hosts. The implementation applies a timeout.
 pub trait Health: Send + Sync + 'static {
-    /// What this host has last seen.
+    /// This host's latest report.
     fn own_report(&self) -> Arc<HostHealth>;
 
-    /// What a host has seen in the last seconds; `None` if it does not answer.
+    /// A host's report from the last few seconds; `None` if the host does not answer.
     fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>>;
 
-    /// What a host has recorded of calls; `None` if it does not answer.
+    /// Queries a host's call records; `None` if the host does not answer.
     fn calls(&self, host: HostId, query: CallQuery) -> BoxFuture<'_, Option<CallAnswer>>;
 
     /// The phones that a host knows; `None` if it does not answer.

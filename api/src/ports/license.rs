@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-/// Why no licence file came.
+/// Why a licence file could not be downloaded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LicenseFetchError {
     /// The host's configuration names no server.

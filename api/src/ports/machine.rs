@@ -1,11 +1,11 @@
-//! The machine of a host, as far as it matters for what the host protects.
+//! A host's network devices and SIP listeners, which determine what it protects.
 
 use std::net::IpAddr;
 
 /// What the kernel says about a host's machine.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MachineView {
-    /// Its network devices, without the loopback device.
+    /// The network devices, except loopback.
     pub devices: Vec<DeviceView>,
     /// Programs that listen on SIP ports, by port.
     pub listeners: Vec<SipListener>,
@@ -14,11 +14,12 @@ pub struct MachineView {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceView {
     pub name: String,
-    /// Its addresses, without those that are valid on its link only.
+    /// The device's addresses, except link-local ones.
     pub addresses: Vec<IpAddr>,
-    /// Whether the host's sensor captures its packets, there or on one of `seen_on`.
+    /// Whether the sensor captures the device's packets, on the device itself or on one of
+    /// `seen_on`.
     pub is_watched: bool,
-    /// Other devices that show its packets, such as the bridge that it is a port of.
+    /// Other devices on which the same packets appear, such as the bridge that this one belongs to.
     pub seen_on: Vec<String>,
 }
 

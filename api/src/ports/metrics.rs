@@ -30,9 +30,9 @@ pub struct MonitoringCounters {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleCounters {
     pub name: &'static str,
-    /// How often it triggered.
+    /// How often the rule has triggered.
     pub verdicts: u64,
-    /// The time since it last triggered; `None`: never.
+    /// The time since the rule last triggered; `None` if it never has.
     pub idle: Option<Duration>,
 }
 
@@ -60,7 +60,7 @@ pub struct DriftCounters {
     pub missing: u64,
     /// Elements that should not have been there.
     pub surplus: u64,
-    /// Elements with a wrong end.
+    /// Elements with a wrong expiry time.
     pub wrong_end: u64,
     /// How often another program had changed the table.
     pub tables: u64,
@@ -69,7 +69,8 @@ pub struct DriftCounters {
 /// A histogram of the times from a rule's trigger to the block in the kernel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DropDelays {
-    /// Upper bounds in rising order, each with the count since the one before.
+    /// Upper bounds in ascending order, each with its bucket's count. The counts are not
+    /// cumulative.
     pub buckets: Vec<(Duration, u64)>,
     /// The count above the last bound.
     pub longer: u64,

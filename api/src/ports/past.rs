@@ -59,9 +59,9 @@ pub struct Backtested {
 #[derive(Debug, Clone)]
 pub struct Past {
     pub views: Arc<ReadModels>,
-    /// The last entry that they contain.
+    /// The last entry that the read models contain.
     pub index: LogIndex,
-    /// The time for which they are to be shown.
+    /// The time that counts as "now" when the read models are shown.
     pub now: Timestamp,
 }
 
@@ -71,7 +71,7 @@ pub enum PastError {
     /// The log has not reached the requested position yet.
     #[error("not reached: this host has applied entry {last}, and it is {now}")]
     Ahead {
-        /// What this host has applied.
+        /// The last entry that this host has applied.
         last: LogIndex,
         /// This host's clock.
         now: Timestamp,
@@ -81,16 +81,16 @@ pub enum PastError {
     Before {
         /// The log's first entry with a command.
         index: LogIndex,
-        /// When it was accepted.
+        /// When that entry was accepted.
         at: Timestamp,
     },
-    /// Events before the requested position have expired, and no saved state stands in for them.
+    /// Events before the requested position have expired, and no saved state replaces them.
     #[error("the nearest moment that can be shown is entry {nearest}")]
     Expired {
         /// The nearest entry whose state is known.
         nearest: LogIndex,
     },
-    /// The host is still reading the log up to there.
+    /// The host is still replaying the log up to the requested position.
     #[error("folded {folded} of {upto} entries")]
     Folding {
         /// The last entry that has been read.
@@ -118,7 +118,7 @@ pub enum Tail {
         /// The last entry that was read: the next `after`.
         upto: LogIndex,
     },
-    /// The index is older than the entries that this host keeps at hand: the client must reload its
+    /// The index is older than the entries that this host has cached, so the client must reload its
     /// lists.
     TooOld,
 }

@@ -4,14 +4,12 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessView {
-    /// Its role, such as `sensor eth0`.
+    /// The process's role, such as `sensor eth0`.
     pub name: String,
     pub id: u32,
-    /// The capabilities that it has kept.
+    /// The Linux capabilities that the process has kept.
     pub capabilities: Vec<String>,
-    /// The filter of its system calls.
     pub seccomp: SandboxState,
-    /// The rules for its files.
     pub landlock: SandboxState,
 }
 

@@ -14,7 +14,7 @@ pub const REPOSITORY_SECRETS: &str = "password and keys of a repository";
 /// An invitation that is not in the log yet.
 #[derive(Debug)]
 pub struct DraftInvitation {
-    /// What the other cluster's administrator gets. It is a secret, and is shown once.
+    /// The text to give to the other cluster's administrator. It is a secret, and is shown once.
     pub text: String,
     pub id: PairingId,
     /// This cluster's key for the pairing.
@@ -23,10 +23,10 @@ pub struct DraftInvitation {
     pub secret_hash: [u8; 32],
 }
 
-/// What a site says that it keeps of this cluster. Nothing here is verified.
+/// The recovery points that a site reports to keep for this cluster. Nothing here is verified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteInventory {
-    /// The most bytes that the copies may take.
+    /// The maximum size of all copies together.
     pub quota_bytes: Option<u64>,
     /// The bytes that count against the quota.
     pub used_bytes: u64,
@@ -44,14 +44,14 @@ pub struct PointAtSite {
     pub name: String,
     pub id: RecoveryPointId,
     pub taken_at: Timestamp,
-    /// Before this time no newer point displaces it.
+    /// No newer point displaces this one before this time.
     pub held_until: Timestamp,
-    /// Whether it passed its last restore test; `None` if it had none.
+    /// Whether the point passed its last restore test; `None` if it had none.
     pub has_passed: Option<bool>,
 }
 
-/// Reaches what lies outside the cluster's log. Every call has a time limit, and its errors are
-/// for people.
+/// Talks to other clusters, repositories and CAs. Every call has a timeout, and its errors are
+/// texts for users.
 pub trait Remotes: Send + Sync + 'static {
     /// The id under which this cluster signs its manifests.
     fn cluster(&self) -> ClusterId;
@@ -72,7 +72,7 @@ pub trait Remotes: Send + Sync + 'static {
     /// Asks the site with this name for the recovery points that it keeps.
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>>;
 
-    /// Asks the site with this name now which servers it runs, and records its answer.
+    /// Asks the named site which servers it runs now, and records its answer.
     fn refresh_site(&self, site: String) -> BoxFuture<'_, Result<(), Problem>>;
 
     /// Measures the link from this host to the site with this name.
@@ -86,12 +86,12 @@ pub trait Remotes: Send + Sync + 'static {
         binding: Option<(String, String)>,
     ) -> BoxFuture<'_, Result<Sealed, String>>;
 
-    /// Checks the address of a repository like every outside address.
+    /// Applies the check for outside addresses to a repository's location.
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>>;
 
     /// Checks the address of a dataset's repository, and opens its secrets.
     fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>>;
 
-    /// The servers of which a pool has data, whether the log knows them or not.
+    /// The servers that have data in a pool, whether the log knows them or not.
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>>;
 }

@@ -15,10 +15,10 @@ use crate::dto::compute::{HostLoad, ServerFigures};
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum HistoryStep {
-    /// A day by the minute.
+    /// One sample a minute, for a day.
     #[default]
     Minute,
-    /// 90 days by the hour.
+    /// One sample an hour, for 90 days.
     Hour,
 }
 
@@ -35,15 +35,15 @@ impl HistoryStep {
 /// What a host has measured in the last minute.
 #[derive(Debug, Clone, Default)]
 pub struct LatestMetrics {
-    /// Its machine, without processes.
+    /// The load of the machine, without the list of processes.
     pub host: HostLoad,
-    /// Its own servers.
+    /// The metrics of the host's servers.
     pub servers: BTreeMap<ServerId, ServerFigures>,
 }
 
-/// Asks the cluster's hosts. The implementation limits the time.
+/// Fetches metrics from the cluster's hosts. The implementation applies a timeout.
 pub trait ResourceMetrics: Send + Sync + 'static {
-    /// What this host has last measured; nothing if that was minutes ago.
+    /// This host's latest metrics; empty if they are minutes old.
     fn latest(&self) -> Arc<LatestMetrics>;
 
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
@@ -52,15 +52,15 @@ pub trait ResourceMetrics: Send + Sync + 'static {
     /// The history of a host itself, the oldest first; `None` if it does not answer.
     fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
-    /// A host's load without its processes, for which it need not take a sample; `None` if it does
-    /// not answer.
+    /// A host's recent load without its processes, so that it need not take a new sample; `None` if
+    /// it does not answer.
     fn recent_load(&self, host: HostId) -> BoxFuture<'_, Option<HostLoad>>;
 
     /// The memory that a host and its servers use; `None` if it does not answer.
     fn memory(&self, host: HostId) -> BoxFuture<'_, Option<HostMemory>>;
 
-    /// The usage that the log lacks, as far as a host knows it: its own, and that of hosts whose
-    /// copies it keeps; `None` if it does not answer.
+    /// The usage that a host knows of and the log does not have yet: the host's own, and that of
+    /// hosts whose copies it keeps. `None` if it does not answer.
     fn open_usage(&self, host: HostId) -> BoxFuture<'_, Option<Vec<(HostId, OpenDays)>>>;
 
     /// A host's load now, or else as it was last known.

@@ -4,8 +4,8 @@ use futures_util::future::BoxFuture;
 use log_format::event::Sealed;
 use thiserror::Error;
 
-/// Seals and opens secrets. `purpose` says what a secret is and whose; it must be the same for
-/// both.
+/// Seals (encrypts) and opens (decrypts) secrets. `purpose` names the secret and its owner, and
+/// must be the same in both calls.
 pub trait Secrets: Send + Sync + 'static {
     /// Encrypts a secret under a new key. Returns once a majority of the voters has the key.
     fn seal(&self, secret: Vec<u8>, purpose: String) -> BoxFuture<'_, Result<Sealed, SecretError>>;
@@ -14,7 +14,7 @@ pub trait Secrets: Send + Sync + 'static {
     fn open(&self, sealed: Sealed, purpose: String) -> BoxFuture<'_, Result<Vec<u8>, SecretError>>;
 }
 
-/// Why a secret cannot be sealed or opened now, for people.
+/// Why a secret cannot be sealed or opened now, as a text for users.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0}")]
 pub struct SecretError(pub String);

@@ -34,7 +34,7 @@ pub(super) const ROUTES: &[Route] = &[
 
 /// The shortest prefix of an id that names an alert.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
-/// Each page evaluates the whole cluster again, so one page must hold an alert about every server.
+/// Each page evaluates the whole cluster again, so one page must fit an alert about every server.
 const MAX_ALERTS_PER_PAGE: usize = 5_000;
 
 #[derive(Default, Deserialize)]
@@ -126,7 +126,7 @@ async fn silence(mut call: Call) -> Result<Response, ApiError> {
     set_silence(call, seconds).await
 }
 
-/// An alert that has ended can be silenced too, for the case that it comes back.
+/// Silences an alert. One that has ended can be silenced too, in case it returns.
 async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
     let (alert, kind) = named_alert(&call)?;
     respond::written(

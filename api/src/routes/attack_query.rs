@@ -37,8 +37,8 @@ pub(super) struct AttackQuery {
 }
 
 impl AttackQuery {
-    /// A customer reads only the present, since an address may have belonged to another customer in
-    /// the past, and since rebuilding a past state is expensive.
+    /// Begins a read of attacks. A customer reads only the present, since an address may have
+    /// belonged to another customer in the past, and since rebuilding a past state is expensive.
     pub(super) async fn context(call: &mut Call) -> Result<ReadContext, ApiError> {
         if call.rights()?.reaches(projections::decide::SYSTEM) {
             return ReadContext::of(call).await;
@@ -47,7 +47,7 @@ impl AttackQuery {
             .await
     }
 
-    /// Takes its parameters out of the query, and waits for the entry that they name.
+    /// Removes the filter's parameters from the query, and waits for the log entry that they name.
     pub(super) async fn take(context: &ReadContext, call: &mut Call) -> Result<Self, ApiError> {
         let is_ours = |pair: &&str| NAMES.contains(&pair.split('=').next().unwrap_or_default());
         let (ours, rest): (Vec<&str>, Vec<&str>) = call.request.query.split('&').partition(is_ours);
@@ -78,8 +78,8 @@ impl AttackQuery {
         Ok(Self { attacks, filter: filter.as_of(as_of), cluster, endpoints, then, as_of, now })
     }
 
-    /// Searches on a thread of its own: millions of attacks take milliseconds, and other requests
-    /// go on.
+    /// Searches on a separate thread, since millions of attacks take milliseconds and must not
+    /// delay other requests.
     pub(super) async fn ask<T: Send + 'static>(
         &self,
         question: impl FnOnce(&AttackLog, &AttackFilter) -> T + Send + 'static,

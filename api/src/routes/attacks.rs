@@ -80,7 +80,7 @@ enum Format {
     Json,
 }
 
-/// Shows the attacks of the moment at which it begins, however long the client takes to read them.
+/// Exports the attacks as of the start of the request, however long the client takes to read them.
 async fn export(mut call: Call) -> Result<Response, ApiError> {
     let context = AttackQuery::context(&mut call).await?;
     let AttackQuery { attacks, filter, cluster, endpoints, then, .. } =

@@ -93,7 +93,8 @@ impl BlockFilter {
         DenylistQuery { text, attack: *attack, sanction: *sanction, as_of, sort: *sort, order: *order, page }
     }
 
-    /// Searches all rows in chunks, and releases the read models in between for new entries.
+    /// Searches all rows in chunks. The lock on the read models is released between chunks, so that
+    /// new entries can be applied.
     fn search(&self, context: &ReadContext, as_of: LogIndex) -> BlockSearch {
         let query = self.query(as_of, Page::ALL);
         let now = context.now();

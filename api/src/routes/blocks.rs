@@ -64,7 +64,7 @@ async fn block_all(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::CREATED, &BatchBlocked { block_ids, log_index: index.get() })
 }
 
-/// What the blocks that are not confirmed would do to working phones.
+/// Describes how the unconfirmed blocks would affect working phones.
 fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
     let entry_of = |posted: &PostBlock| parse_address("address", &posted.address).ok().map(IpNet::from);
     let entries = Vec::from_iter(posted.iter().filter_map(entry_of));

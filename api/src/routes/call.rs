@@ -19,29 +19,29 @@ use crate::request::Request;
 use crate::streams::{StreamOwner, StreamSlot};
 use crate::write::IdempotentWrite;
 
-/// The values of a path's braces, by the names in the braces.
+/// The path parameters, such as `{host}`, by name.
 pub(super) type PathValues = Vec<(&'static str, String)>;
 
 /// A request with its caller. A handler gets it only if the caller has the permission of its route.
 pub(crate) struct Call {
     pub(super) app: Arc<App>,
     pub(super) request: Request,
-    /// The request as the audit log has it.
+    /// The request as the audit log records it.
     pub(super) audit_request: Arc<HttpRequest>,
     caller: Option<Principal>,
     path_values: PathValues,
     /// The body or its hash, once it was read. It distinguishes a repeated write from a different
     /// one.
     body: Bytes,
-    /// Whether random bytes stand in for the body.
+    /// Whether `body` holds random bytes because the real body contains a secret.
     is_body_secret: bool,
-    /// How long the answer may wait for its work, and the stream slot that it holds meanwhile.
+    /// How long the response may wait for the requested work, and the stream slot held meanwhile.
     wait: Option<(Duration, StreamSlot)>,
     /// The pagination of the list that the request reads.
     pub(super) pages: Pages,
     /// The log entry that `If-Match` names.
     read_at: Option<LogIndex>,
-    /// Whether the caller accepts the harm that the change would do.
+    /// Whether the caller has confirmed the change's harmful side effects.
     pub(super) is_confirmed: bool,
 }
 
@@ -68,7 +68,7 @@ impl Call {
         }
     }
 
-    /// The same request with this body, for a change of the state that this host has now.
+    /// A copy of the request with this body, based on the state that this host has now.
     pub(super) fn on_present_state(&self, body: Bytes) -> Self {
         let request = self.request.again(body, &self.app.limits);
         let app = Arc::clone(&self.app);
@@ -81,7 +81,7 @@ impl Call {
         }
     }
 
-    /// Who is calling; an error on a route that let the caller in without credentials.
+    /// The authenticated caller; an error on a route that needs no credentials.
     pub(super) fn caller(&self) -> Result<&Principal, ApiError> {
         self.caller.as_ref().ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))
     }
@@ -95,8 +95,8 @@ impl Call {
         Ok(self.caller()?.verified_credential.clone())
     }
 
-    /// Asks the cluster whether a user's credential still holds, for a change that no leader
-    /// checks.
+    /// Checks with the cluster that the caller's credential is still valid. Needed for changes that
+    /// the leader does not check.
     pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
         if self.rights()?.user.is_some() {
             self.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
@@ -185,7 +185,7 @@ impl Call {
         Ok(())
     }
 
-    /// Takes the parameters out of the query that many routes share.
+    /// Removes the parameters that many routes share from the query, and stores them.
     pub(super) fn take_shared_parameters(&mut self, route: &super::Route) -> Result<(), ApiError> {
         if route.is_paged {
             self.open_pages()?;
@@ -217,7 +217,7 @@ impl Call {
         values.into_iter().next().map(|(_, value)| value)
     }
 
-    /// How long the answer may wait for its work.
+    /// How long the response may wait for the requested work.
     pub(super) fn wait(&self) -> Duration {
         self.wait.as_ref().map_or(Duration::ZERO, |(within, _)| *within)
     }

@@ -42,7 +42,7 @@ const CATCH_UP_AFTER_START: Duration = Duration::from_secs(2);
 /// lacks.
 const QUIET_LEADER: Duration = Duration::from_secs(5);
 
-/// What a read must show.
+/// How fresh a read must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 struct Freshness {
     min_index: Option<LogIndex>,
@@ -50,8 +50,8 @@ struct Freshness {
     at: Option<IndexOrTime>,
 }
 
-/// Takes the parameters that all reads share out of the query, and waits for what they ask. Returns
-/// the position in the past, if the request names one.
+/// Removes the consistency parameters from the query, and waits until this host is as up to date as
+/// they demand. Returns the position in the past, if the request names one.
 pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<IndexOrTime>, ApiError> {
     let (asked, rest) = take(&request.query)?;
     request.query = rest;
@@ -106,7 +106,7 @@ pub(super) async fn catch_up(app: &App, index: LogIndex) -> Result<(), ApiError>
     }
 }
 
-/// Gives a host that has just started a moment to catch up: blocks that it knows of may have ended.
+/// Waits briefly for a host that has just started to catch up, since its blocks may be out of date.
 pub(super) async fn settle(app: &App) {
     if app.has_caught_up.load(Ordering::Relaxed) {
         return;

@@ -29,8 +29,8 @@ type Sort = fn(&mut [Customer], SortOrder);
 /// The values of `only`, in the order of their counts.
 const FILTERS: [(&str, Filter); 2] = [("trouble", has_trouble), ("unsafe", |health| !health.safe)];
 
-/// The sort orders, each with whether it needs the health. The rows come in the order of their
-/// names.
+/// The sort orders, each with a flag for whether it needs health data. The rows start out sorted by
+/// name.
 const SORTS: [(&str, (bool, Sort)); 8] = [
     (
         "name",

@@ -1,4 +1,5 @@
-//! Takes a request through the checks to its handler, and records what no entry of the log would.
+//! Runs a request's checks and its handler, and audits requests that leave no log entry of their
+//! own.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use crate::authorize::{Permission, Principal, authenticate, check_freshness, per
 use crate::error::{ApiError, Code};
 use crate::request::Request;
 
-/// The maximum length in bytes that is kept of the name of a token's client.
+/// The maximum stored length, in bytes, of the name of the client that uses a token.
 const LONGEST_CLIENT: usize = 32;
 
 #[expect(clippy::disallowed_methods, reason = "a request must get its note even if its client leaves")]
@@ -31,7 +32,8 @@ pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response
     tokio::spawn(answer).await.map_err(|_| ApiError::new(Code::Internal, "the request was not completed"))?
 }
 
-/// Whether a route needs a privilege, and has no entry that names its caller.
+/// Whether a route needs a privilege but writes no log entry that names its caller, so that an
+/// audit note is its only record.
 fn has_only_a_note(route: &Route) -> bool {
     route.audit == Audit::HostLog && matches!(route.permission, Permission::Has(_))
 }
@@ -69,7 +71,7 @@ async fn answer(
     };
     trace(route, request_id.as_str(), name.as_deref(), &note, code);
     let is_noted = match status {
-        // Clients repeat these, and the change may yet take effect with an entry of its own.
+        // Clients retry after a 503, and the change may still take effect with an entry of its own.
         StatusCode::SERVICE_UNAVAILABLE => has_only_a_note(route),
         StatusCode::FORBIDDEN => true,
         _ if route.path == session::PATH => is_turned_away,
@@ -125,13 +127,14 @@ fn describe(route: &Route, request: &Request) -> HttpRequest {
     let agent = request.header("user-agent").unwrap_or_default();
     let [id, method, route] =
         [request.id.as_str(), route.method.as_str(), route.path].map(|text| Text::new(text.as_bytes()));
-    // These come from the client, which may have put a token there.
+    // The path and the user agent come from the client, which may have put a token there.
     let [path, user_agent] =
         [&request.path, agent].map(|text| Text::new(api_token::before_token(text).as_bytes()));
     HttpRequest { id, method, route, path, user_agent }
 }
 
-/// The note of a request without the request itself and its outcome. Also notes the use of a token.
+/// Starts a request's audit note, still without the request and its outcome. Also records the use
+/// of a token.
 fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, audit_request: &HttpRequest) -> RequestNoted {
     let at = app.ports.reads.now();
     let address = request.address();

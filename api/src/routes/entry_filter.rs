@@ -13,10 +13,10 @@ use super::call::Call;
 use crate::dto::list_entry::read_network;
 use crate::error::{ApiError, Code};
 
-/// The kinds of subjects, as they stand before a colon.
+/// The kinds of subjects, which precede the colon in `kind:name`.
 const KINDS: [&str; 6] = ["address", "server", "customer", "host", "user", "task"];
 
-/// Takes the filter out of a request.
+/// Removes the filter's parameters from a request, and parses them.
 pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
     let [kind, source, host, command, of, routine] =
         ["kind", "source", "host", "command", "of", "routine"].map(|name| call.take_parameter(name));
@@ -53,7 +53,7 @@ pub(crate) fn find_subject(
 ) -> Result<WantedSubject, ApiError> {
     let typed = typed.trim();
     if let Some((kind, name)) = typed.split_once(':').filter(|(kind, _)| KINDS.contains(kind)) {
-        // Only the provider looks for a subject that is gone.
+        // Only the provider may search for a subject that no longer exists.
         let found = present(views, rights, kind, name)
             .or_else(|| if rights.reaches_all() { WantedSubject::parse(typed) } else { None });
         return found.ok_or_else(|| Refused::NotFound("subject", typed.to_owned()).into());

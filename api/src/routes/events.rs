@@ -168,7 +168,7 @@ struct EventStream {
     app: Arc<App>,
     verified_credential: VerifiedCredential,
     topics: BTreeSet<Topic>,
-    /// Chooses among the messages of the topic `entry`.
+    /// Filters the messages of the topic `entry`.
     filter: EntryFilter,
     messages: mpsc::Sender<sse::Event>,
     applied: watch::Receiver<LogIndex>,
@@ -252,7 +252,7 @@ impl EventStream {
         }
     }
 
-    /// Has the client reload its lists.
+    /// Tells the client to reload its lists.
     async fn resync(&self) -> Result<LogIndex, Ended> {
         let applied = *self.applied.borrow();
         let message = message("resync", &Resync { as_of: applied.get() });
@@ -330,7 +330,7 @@ impl EventStream {
         self.send(message(Topic::Hosts.name(), &list)).await
     }
 
-    /// A stream ends with its credential, or with the right to read.
+    /// Ends the stream if its credential is no longer valid, or may no longer read.
     fn check_rights(&self) -> Result<Rights, Ended> {
         let may_read = |rights: &Rights| match self.has_only_entries() {
             true => rights.require_in_own(Privilege::LogRead).is_ok(),
@@ -339,8 +339,8 @@ impl EventStream {
         self.verified_credential.rights(&self.app).filter(may_read).ok_or(Ended)
     }
 
-    /// Waits for room in the channel. A client that reads too slowly is disconnected; it can resume
-    /// by id.
+    /// Sends a message, waiting for space in the channel. A client that reads too slowly is
+    /// disconnected; it can resume by id.
     async fn send(&self, message: sse::Event) -> Result<(), Ended> {
         match timeout(self.app.limits.stalled_write_time, self.messages.send(message)).await {
             Ok(sent) => sent.map_err(|_| Ended),
@@ -352,7 +352,7 @@ impl EventStream {
     }
 }
 
-/// Reads an id: an entry, and an event within it unless it was the last.
+/// Parses an SSE id: an entry's index, and the event's position unless it was the entry's last.
 fn parse_event_id(id: &str) -> Option<(LogIndex, Option<u16>)> {
     let (index, ordinal) = match id.split_once('.') {
         Some((index, ordinal)) => (index, Some(ordinal.parse().ok()?)),

@@ -1,4 +1,4 @@
-//! Blocklists of others that the cluster follows, and the one that it publishes.
+//! Routes for third-party blocklists, and for the blocklist that the cluster publishes.
 
 use api_types::protection::{Feed, PostFeed};
 use http::StatusCode;
@@ -40,7 +40,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-/// Subscribes to a feed. For one that is there, it changes the members that are given.
+/// Subscribes to a feed, or changes the given members of an existing subscription.
 async fn follow(mut call: Call) -> Result<Response, ApiError> {
     let PostFeed { name, url, lasts_seconds, mode } = call.json().await?;
     let feed = text("name", &name)?;
@@ -103,8 +103,7 @@ async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-/// The addresses that this cluster blocks for proven attacks. The same addresses give the same
-/// bytes.
+/// Lists the addresses that this cluster blocks for proven attacks. The output is deterministic.
 async fn publish(call: Call) -> Result<Response, ApiError> {
     let reads = &call.app.ports.reads;
     let now = reads.now();

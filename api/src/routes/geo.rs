@@ -38,7 +38,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&Geo { database, attribution: geo::attribution() })
 }
 
-/// The body is the file.
+/// Imports the database in the request's body.
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let on_suspicious_database = on_suspicious_database(&call)?;
@@ -56,7 +56,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     choose(call, GeoSource::Upload(bytes), on_suspicious_database).await
 }
 
-/// Downloads it from the URL of the host's configuration.
+/// Downloads the database from the URL in the host's configuration.
 async fn fetch(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let on_suspicious_database = on_suspicious_database(&call)?;

@@ -18,7 +18,7 @@ use projections::read::ReadModels;
 use crate::dto::compute::protocol_of_visit;
 use crate::error::{ApiError, Code};
 
-/// The most things that a refusal names; it counts the rest.
+/// The maximum number of items that a refusal names. The rest are only counted.
 const MOST_NAMED: usize = 8;
 
 /// Refuses a change with this harm, unless it is confirmed.
@@ -46,7 +46,7 @@ pub(super) fn check_with_lock_out<T>(
     Err(ApiError::new(Code::WouldHarm, advice).with(|problem| problem.harm = Some(harm)))
 }
 
-/// What the provider's block or denial of these entries would do, apart from the confirmed ones.
+/// The harm of the provider's blocking or denying these entries, except the confirmed ones.
 pub(super) fn of_dropping(
     views: &ReadModels,
     entries: &[IpNet],
@@ -101,7 +101,7 @@ pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) 
     Some(format!("cut off {}, emergency calls included", listed(&named)?))
 }
 
-/// What other SIP ports would do to the systems that serve on the present ones.
+/// The harm of changing the SIP ports, for the systems that use the current ones.
 pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timestamp) -> Option<String> {
     let current = &views.settings.current().sip_ports;
     let has = |ranges: &[PortRange], port: u16| {
@@ -174,8 +174,8 @@ pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp)
     Some(format!("erase {} {noun} of {servers}", lost.len()))
 }
 
-/// What a change of how long calls are kept would do to their records. Only the hosts' stores know
-/// which there are, so it names the limits.
+/// The harm of changing the retention of call records. It names the limits, since only the hosts'
+/// stores know which records exist.
 pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) -> Option<String> {
     let CallRetention { message_days, summary_days } =
         views.compute.call_retention(wanted.customer.as_deref());
@@ -201,7 +201,7 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 
-/// What a failback of these servers would do to those that a person has moved from their former
+/// The harm of a failback to those of these servers that were moved manually from their former
 /// host.
 pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Server>) -> Option<String> {
     let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));

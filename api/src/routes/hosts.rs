@@ -52,7 +52,7 @@ async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ClusterQuery {
-    /// Hashing stops the whole host for a moment: it is for comparing hosts, not for regular
+    /// Hashing pauses the whole host briefly, so use this to compare hosts, not for regular
     /// polling.
     state_hash: Option<bool>,
 }

@@ -91,7 +91,7 @@ async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: Ins
     respond::json(StatusCode::OK, &applied)
 }
 
-/// A host that is behind must not refresh a licence that was replaced.
+/// The current licence's key. A host that is behind must not refresh a licence that was replaced.
 async fn current_key(app: &App) -> Result<String, ApiError> {
     let advice = "this host reaches no leader; try again when a majority of hosts is up";
     app.ports.reads.confirm().await.ok_or_else(|| ApiError::new(Code::NoLeader, advice).retry_soon())?;

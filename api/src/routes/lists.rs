@@ -1,4 +1,4 @@
-//! The allowlist and the denylist that people keep.
+//! Routes for the manually maintained allowlist and denylist.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -114,7 +114,7 @@ async fn keep_notes(app: &App, list: AddressList, items: &mut [ListItem]) {
     }
 }
 
-/// An entry that is there already is not written again.
+/// Sets one entry. Nothing is written if the list already has the same entry.
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let network = parse_network("network", call.path_value("network"))?;
@@ -137,7 +137,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
-/// Whether the list has this very entry.
+/// Whether the row already equals this item.
 fn is_same(row: &ListRow<'_>, item: &ListItem) -> bool {
     let until = match item.expiry {
         Expiry::Never => None,

@@ -31,7 +31,7 @@ struct Query {
     only_matching: bool,
 }
 
-/// `at` only bounds the entries here: no read model is needed.
+/// Lists entries. Here `at` is only an upper bound, so no past read model is built.
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let at = consistency::wait(&call.app, &mut call.request).await?;
     let filter = entry_filter::take(&mut call)?;

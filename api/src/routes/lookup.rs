@@ -1,5 +1,4 @@
-//! Finds users, roles and tokens as a caller sees them: outside the caller's customers nothing
-//! exists.
+//! Finds users, roles and tokens. Anything outside the caller's customers counts as not found.
 
 use log_format::event::{AccountEvent, ApiTokenId, Role};
 use log_format::ids::UserId;
@@ -57,7 +56,7 @@ impl Call {
 
     /// Refuses a path that names a user, role or token which the caller does not see.
     pub(super) fn check_path(&self) -> Result<(), ApiError> {
-        // The past has users and roles that are gone; its handlers look for them there.
+        // A read of the past may name removed users and roles, so its handler does the lookup.
         let is_past = self.request.query.split('&').any(|pair| pair.starts_with("at="));
         if is_past && self.request.method.is_safe() && self.rights()?.reaches_all() {
             return Ok(());
@@ -73,7 +72,7 @@ impl Call {
         Ok(())
     }
 
-    /// Asks the leader's rules on this host, before work that a refusal would waste.
+    /// Runs the leader's rules locally, before work that a refusal would waste.
     pub(super) fn precheck(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
         let now = self.app.ports.reads.now();
         let views = self.app.ports.reads.views();

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster: join tokens, hosts that are removed, authorities, and who leads.
+//! Routes for join tokens, the removal of hosts, certificate authorities and leadership transfer.
 
 use api_types::cluster::{HostRole, PostJoinToken, PostTransfer, Rotated, Transferred};
 use http::StatusCode;
@@ -96,7 +96,7 @@ async fn retire(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-/// Answers once the other host leads, or the transfer has failed.
+/// Transfers the leadership. Responds once the other host leads, or the transfer has failed.
 async fn transfer(mut call: Call) -> Result<Response, ApiError> {
     let PostTransfer { to } = call.json().await?;
     let to = parse_host("to", &to)?;

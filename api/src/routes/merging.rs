@@ -1,8 +1,8 @@
-//! Changes that name some members of a thing, and take the others from the present state.
+//! Partial updates, which set some members of an object and keep the current values of the others.
 //!
-//! Their command names the entry at which that state was read. The leader refuses it if another
-//! request has changed the thing since, and the handler then runs again on the newer state. So two
-//! changes of different members both hold.
+//! The command names the log entry at which those values were read. The leader refuses it if
+//! another request has changed the object since, and the handler then runs again on the newer
+//! state. So concurrent changes of different members both take effect.
 
 use http::header::IF_MATCH;
 use warp::reply::Response;

@@ -186,7 +186,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let id = request.id.clone();
     let is_api = request.path == "/api" || request.path.starts_with("/api/");
     let is_metrics = request.path == metrics::PATH;
-    // Monitoring uses names of its own, and a page has no way to get its token.
+    // Monitoring may use any `Host` name, since a web page has no way to get its token.
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
     let named = if is_monitoring { Ok(()) } else { names().check(&request.headers, &app.certificates) };

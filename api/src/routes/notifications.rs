@@ -46,7 +46,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let form: PutNotifications = call.json().await?;
-    // The fields that stay must not come from a host that is behind.
+    // Catch up first, so that the unchanged fields are not taken from a stale state.
     call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
     let before = call.app.ports.reads.views().mail.notifications.clone();
     let old = before.clone();

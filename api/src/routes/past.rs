@@ -21,7 +21,7 @@ pub(super) fn instant(text: &str) -> Option<Timestamp> {
     projections::times::read(text).ok().map(|span| span.first)
 }
 
-/// The problem that the client gets.
+/// Converts the error for the client.
 pub(super) fn problem(error: PastError) -> ApiError {
     match error {
         PastError::Ahead { last, now } => {

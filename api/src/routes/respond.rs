@@ -23,7 +23,7 @@ pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Respon
     Ok(response)
 }
 
-/// The answer to a write: the entry that carries its events.
+/// The response to a write, with the index of the log entry that has its events.
 pub(super) fn written(status: StatusCode, index: LogIndex) -> Result<Response, ApiError> {
     json(status, &Written { log_index: index.get() })
 }

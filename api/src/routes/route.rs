@@ -32,31 +32,31 @@ pub(crate) struct Unsuccessful(pub(crate) &'static str);
 #[derive(Debug)]
 pub(crate) struct Route {
     pub(crate) method: Method,
-    /// Below `/api/v1`; a segment such as `{address}` takes any value.
+    /// The path below `/api/v1`. A segment such as `{address}` matches any value.
     pub(crate) path: &'static str,
     pub(crate) permission: Permission,
     pub(crate) audit: Audit,
     pub(crate) handler: Handler,
     /// Whether `?partition=` narrows the answer to what that customer sees.
     pub(crate) is_by_customer: bool,
-    /// Whether `?wait=` holds the answer back until the work is done.
+    /// Whether `?wait=` delays the response until the work is done.
     pub(crate) can_wait: bool,
     /// Whether `?as_of=` keeps the order of an earlier page.
     pub(crate) is_paged: bool,
-    /// Whether the handler completes the request from the present state; see [`super::merging`].
+    /// Whether the request is a partial update of the current state; see [`super::merging`].
     pub(crate) merges: bool,
-    /// Whether `?confirm=true` lets a change through that names its harm; see [`super::harm`].
+    /// Whether a change with harmful side effects needs `?confirm=true`; see [`super::harm`].
     pub(crate) names_harm: bool,
 }
 
-/// Every constructor admits only the host's command line, until [`Route::may`] or [`Route::needs`].
+/// A new route admits only the host's command line, until [`Route::may`] or [`Route::needs`] sets
+/// its permission.
 impl Route {
-    /// A read.
     pub(super) const fn get(path: &'static str, handler: Handler) -> Self {
         Self::new(Method::GET, path, Audit::Nothing, handler)
     }
 
-    /// A write that becomes an event, as do the next three.
+    /// A `POST` route. As with `PUT`, `PATCH` and `DELETE`, it is audited by its event.
     pub(super) const fn post(path: &'static str, handler: Handler) -> Self {
         Self::new(Method::POST, path, Audit::Event, handler)
     }

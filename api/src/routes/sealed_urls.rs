@@ -1,4 +1,4 @@
-//! Seals a new URL of the webhook or of a feed before it leaves this host.
+//! Seals (encrypts for the log) a new URL of the webhook or of a feed before it leaves this host.
 
 use log_format::event::{Actor, Sealed, Text, UrlSealed};
 use projections::decide::CommandBody;
@@ -40,7 +40,7 @@ pub(super) async fn seal(
     }
     let sealed = app.ports.secrets.seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed)).await?;
     url.clone_from(&short);
-    // The leader names the author.
+    // The leader fills in the author.
     let event = UrlSealed { feed: feed.cloned(), shortened: short, url: sealed, by: Actor::System };
     Ok(Some(CommandBody::SealUrl(event)))
 }

@@ -1,5 +1,5 @@
-//! Tests of protection: another host sends requests to telephone systems whose host is to drop
-//! them.
+//! Protection self-tests: another host sends requests to telephone systems, and the tested host
+//! must drop them.
 
 use api_types::protection::{PostSelfTest, SelfTest};
 use http::StatusCode;

@@ -54,7 +54,7 @@ async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
     with_cookie(respond::json(StatusCode::OK, &describe(&app, &caller))?, &cookie)
 }
 
-/// Password and code come in one request, so there is no state between them that could be skipped.
+/// Signs a user in. Password and code come in one request, so there is no second step to skip.
 async fn as_user(
     app: &App,
     email: &str,
@@ -83,7 +83,8 @@ async fn as_user(
     Ok(opened)
 }
 
-/// Only the address of a known user is recorded: an unknown one may be a mistyped password.
+/// Records a failed sign-in. The e-mail address is recorded only for a known user, since an unknown
+/// one may be a mistyped password.
 fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: &ApiError) {
     let app = &call.app;
     let SignInOrigin { address, host, at } = arrival;
@@ -124,7 +125,7 @@ async fn issue_password(call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::CREATED, &OneTimePassword { password })
 }
 
-/// A session, or a caller with a token, who has none.
+/// Describes the caller's session, also for a caller with a token, who has none.
 fn describe(app: &App, caller: &Principal) -> Session {
     let now = app.ports.reads.now();
     let session = caller.verified_credential.session.as_ref().map(|(_, session)| session);

@@ -52,7 +52,8 @@ fn caller(remote: IpAddr, held: &AddressRules, headers: &HeaderMap, devices: &[D
     (held.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
 }
 
-/// Whether an address stays open. A signed-in caller's is exempt only until the session ends.
+/// Whether an address is exempt from blocks for good. A signed-in caller's exemption ends with the
+/// session.
 fn is_spared(held: &AddressRules, spared: Option<&ExemptReason>) -> bool {
     let is_listed = matches!(precedence::verdict(held), Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
     is_listed || spared.is_some_and(|by| *by != ExemptReason::SignIn)

@@ -23,9 +23,9 @@ use crate::dto::page;
 use crate::error::{ApiError, Code};
 use crate::credentials;
 
-/// How long the link of a user without a password works.
+/// How long the invitation link of a user without a password is valid.
 pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
-/// How long a link works that replaces a password.
+/// How long a link that resets a password is valid.
 const RESET: Duration = Duration::from_secs(15 * 60);
 
 pub(super) const ROUTES: &[Route] = &[
@@ -152,8 +152,8 @@ async fn reset_factor(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, call.submit(CommandBody::account(TotpRemoved { user })).await?)
 }
 
-/// The user after a write, with the link for `secret`. The secret is in the fragment, which a
-/// browser sends to no server.
+/// The response to a write: the user, and the link for `secret`. The secret is in the URL's
+/// fragment, which a browser sends to no server.
 fn written(
     call: &Call,
     id: UserId,

@@ -18,7 +18,7 @@ pub(super) fn parse(typed: &str) -> Result<Duration, ApiError> {
     seconds.map(Duration::from_secs).ok_or_else(|| ApiError::invalid_parameter("wait", advice()))
 }
 
-/// Waits until the state is as wanted, at most this long.
+/// Waits until `is_done` returns true, for at most `within`.
 pub(super) async fn until(app: &App, within: Duration, is_done: impl Fn(&ReadModels) -> bool) {
     let mut applied = app.ports.reads.subscribe();
     let waiting = async { while !is_done(&app.ports.reads.views()) && applied.changed().await.is_ok() {} };

@@ -275,7 +275,7 @@ async fn a_sign_in_without_a_leader_reaches_the_log_later() {
     host.world.recover();
     reporter.run_once(this).await.unwrap();
     let log = one.get("/api/v1/log").await.body;
-    // The address stands in both sign-ins, and in the request that ends a session.
+    // The address appears in both sign-ins, and in the request that ends a session.
     assert_eq!(
         ["from 127.0.0.1.", "ended 1 session."].map(|text| log.matches(text).count()),
         [3, 1],

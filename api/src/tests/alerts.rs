@@ -21,8 +21,8 @@ use crate::ports::{
     CallAnswer, CallQuery, Health, HostHealth, PhoneQuery, Reads, ServerCondition, ServerHealth,
 };
 
-/// Hosts at which each server has one phone with the server's name, `bank1` keeps ending, and
-/// `busy` has two calls.
+/// Fake health reports: each server has one phone with the server's name, `bank1` keeps crashing,
+/// and `busy` has two calls.
 pub(super) struct FakeHealth(pub(super) Arc<World>);
 
 impl Health for FakeHealth {
@@ -95,7 +95,7 @@ impl Health for FakeHealth {
     }
 }
 
-/// A host that looks for troubles of its own, in a cluster that sends mail.
+/// A host that checks itself for problems, in a cluster that sends mail.
 struct AlertFixture {
     host: Host,
     tracker: Tracker,

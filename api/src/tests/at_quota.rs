@@ -13,13 +13,13 @@ use crate::routes::{PREFIX, Route, routes};
 
 #[derive(Debug, Clone, Copy, PartialEq)]
 enum Outcome {
-    /// It would take more, so a quota refuses it.
+    /// The request needs more resources, so a quota refuses it.
     Refused,
-    /// It takes nothing more, or it gives something back.
+    /// The request needs no more resources, or frees some.
     Free,
-    /// It runs inside the server's own limits, and holds one of the caller's stream slots.
+    /// The work runs within the server's own limits, and uses one of the caller's stream slots.
     Stream,
-    /// No customer may ask for it.
+    /// No customer may call the route.
     ProviderOnly,
 }
 
@@ -185,7 +185,7 @@ fn taken(host: &Host) -> [u64; 5] {
 #[tokio::test]
 async fn no_route_gives_a_customer_at_his_quota_more() {
     let mut all = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
-    // What gives something back comes last, and the server's deletion after that.
+    // Requests that free resources come last, and the server's deletion after them.
     all.sort_by_key(|(route, (outcome, _))| {
         (*outcome == Outcome::Free, route.method == Method::DELETE, route.path == "/vps/{vps}")
     });

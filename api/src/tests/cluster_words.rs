@@ -1,4 +1,4 @@
-//! The states and kinds that answers about the cluster take by name have the domain's words.
+//! The API's enums about the cluster match the domain's, since responses convert them by name.
 
 use api_types::cluster as wire;
 use log_format::event::{Encryption, HostRole, OauthProvider, WebhookForm};

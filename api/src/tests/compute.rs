@@ -105,7 +105,8 @@ impl Engines for FixedMetrics {
         async {}.boxed()
     }
 
-    /// In the network `BUSY`, a machine has the addresses up to 10.9.0.30. No other can be asked.
+    /// In the network `BUSY`, the addresses up to 10.9.0.30 are in use. No other network can be
+    /// probed.
     fn find_foreign_machines(
         &self,
         _: HostId,

@@ -15,7 +15,7 @@ use crate::routes::{PREFIX, routes};
 const OFFICE: &str = "203.0.113.7";
 /// The attacker of the neighbour.
 const STRANGER: &str = "198.51.100.66";
-/// All that is the neighbour's, and its attacker's user agent.
+/// Texts that must not leak: the neighbour's data, and its attacker's user agent.
 const CANARIES: [&str; 8] =
     ["shop", "10.1.7.7", "10.9.0.", STRANGER, "192.0.2.200", "canary", "pbx1", "Till"];
 
@@ -79,7 +79,7 @@ fn readable(customer: &str, server: &str, address: &str) -> Vec<String> {
     filled.flat_map(|path| ["allow", "deny"].map(|list| path.replace("{list}", list))).collect()
 }
 
-/// An answer without the members that follow the log and the clock.
+/// A response without the members that change with the log and the clock.
 fn steady(mut value: Value) -> Value {
     if let Some(members) = value.as_object_mut() {
         members.retain(|name, _| {

@@ -114,7 +114,7 @@ impl FailoverFixture {
         self.report(host, Report::Step { task, step, failures: 0, result });
     }
 
-    /// `pbx-b` falls silent after so many seconds, and the log has that 15 s later.
+    /// `pbx-b` stops answering after `seconds`, and the log records that 15 s later.
     pub(super) fn lose_host(&self, seconds: u64) {
         let world = &self.host.world;
         world.advance(Duration::from_secs(seconds));

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::host::{Answer, Host};
 use crate::ports::Reads;
 
-/// Follows a feed that came once, and then did not.
+/// Subscribes to a feed whose first download succeeds and whose next one fails.
 pub(super) async fn follow(host: &Host) {
     let wanted = json!({ "name": "neighbours", "url": "https://a.example/list" });
     let answer = host.local().post("/api/v1/feeds", &wanted).await;

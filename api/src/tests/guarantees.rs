@@ -32,7 +32,7 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
         let asked = [PREFIX, &path].concat().replace("{vps}", "pbx1").replace("{partition}", "bank");
         let asked =
             asked.replace("{list}", "deny").replace("{schedule}", "nightly").replace("{user}", "bo@a.net");
-        // The phones are measurements of the hosts, and no fold of the log.
+        // Phones are live data of the hosts, and are not derived from the log.
         if has("page") && !path.ends_with("/phones") {
             assert!(has("as_of"), "{path}");
             let answer = host.local().get(&format!("{asked}?as_of={}", host.world.applied())).await;
@@ -98,7 +98,7 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
         let read = async || local.clone().with("if-match", local.get("/api/v1/vps").await.header("etag"));
         let path = format!("{PREFIX}/{path}");
         let editor = read().await;
-        // What others change meanwhile is not in the way.
+        // An unrelated change in between causes no conflict.
         local.post("/api/v1/blocks", &json!({ "address": "192.0.2.9" })).await;
         let answers = [
             editor.send(method.clone(), &path, first.to_string()).await,

@@ -1,4 +1,4 @@
-//! The ways into a server, and images: who may use them, and what the audit log says.
+//! Sessions inside a server, and images: who may use them, and what the audit log records.
 
 use engine_protocol::session::Frame;
 use futures_util::{SinkExt, StreamExt};

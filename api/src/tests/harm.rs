@@ -1,4 +1,4 @@
-//! Changes that would do more than they say are refused until they are confirmed.
+//! Changes with harmful side effects are refused until they are confirmed.
 
 use http::StatusCode;
 use log_format::event::{KnownSource, KnownSourcesSeen};
@@ -16,7 +16,7 @@ async fn work_from(site: &FailoverFixture, source: u8, server: &str, accounts: u
     site.host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![pair] }.into()));
 }
 
-/// What the host says that a request would do.
+/// The harm that the host describes when it refuses a request.
 async fn harm(host: &Host, path: &str, form: Value) -> String {
     let refused = host.local().post(&format!("/api/v1/{path}"), &form).await;
     assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "would_harm"), "{path}");

@@ -1,4 +1,4 @@
-//! A server over a world, and a client that talks to it over TCP.
+//! An HTTP server on a simulated host (`World`), and a client that talks to it over TCP.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::world::{METRICS_TOKEN, World, random};
 use crate::ports::{Ports, Reads, Submit};
 use crate::{Config, Limits, LocalToken, HttpServer, Transport};
 
-/// A running server over a world.
+/// A running HTTP server on a simulated host.
 pub(super) struct Host {
     pub(super) world: Arc<World>,
     pub(super) http_server: HttpServer,

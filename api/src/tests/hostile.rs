@@ -17,10 +17,10 @@ async fn exchange(host: &Host, bytes: &[u8]) -> String {
     read_to_end(&mut stream).await
 }
 
-/// Below hyper's own time limit for headers, which must not be the one that closes.
+/// Shorter than hyper's own header timeout, which must not be what closes the connection.
 const DEADLINE: Duration = Duration::from_secs(20);
 
-/// What came until the connection ended; a reset is an end too.
+/// Reads until the connection is closed or reset.
 async fn read_to_end(stream: &mut TcpStream) -> String {
     let mut read = Vec::new();
     let ended = tokio::time::timeout(DEADLINE, stream.read_to_end(&mut read)).await;

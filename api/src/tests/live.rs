@@ -148,7 +148,7 @@ async fn a_client_that_resumes_gets_every_message_once() {
         let id = last.id.as_ref().unwrap();
         let rest = read_from(&host, id, whole.len() - taken - 1).await;
         assert_eq!(rest, whole[taken + 1..], "after {id}");
-        // And then what is new.
+        // New entries must follow.
         if taken == 0 {
             host.world.attack("192.0.2.9", b"sipsak", Evidence::Proven);
             assert_eq!(read_from(&host, id, 8).await[7].data["source"], "192.0.2.9");

@@ -120,7 +120,7 @@ enum Via {
     ReadOnlyToken,
 }
 
-/// 403, 404, or `None` if the caller gets through.
+/// The expected status: 403, 404, or `None` if the caller is admitted.
 fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
     let (roles, is_in_system) = expected(route);
     let path = route.path;

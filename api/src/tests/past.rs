@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::host::{Client, Host};
 use super::world::{START, administrator};
 
-/// Every answer that there is about the past.
+/// Every path that can show the past.
 const SHOWN: [&str; 19] = [
     "summary",
     "blocks?sort=address",
@@ -46,7 +46,7 @@ async fn shown(client: &Client, path: &str, at: &str) -> Value {
 }
 
 fn forget(value: &mut Value) {
-    /// Of a host the log has only these.
+    /// The only members of a host that come from the log.
     const OF_HOST: [&str; 3] = ["id", "name", "status"];
     match value {
         Value::Object(members) => {

@@ -1,4 +1,4 @@
-//! A server's inbound ports. The engines' double has answered 198.51.100.7 at port 22 and
+//! A server's inbound ports. The fake engine service has answered 198.51.100.7 at port 22 and
 //! 203.0.113.9 at 443, and has refused 203.0.113.66 at 3306.
 
 use http::StatusCode;

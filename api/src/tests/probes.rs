@@ -1,4 +1,4 @@
-//! The network is asked before a server gets an address.
+//! The network is probed before a server gets an address.
 
 use log_format::event::BridgeState;
 use projections::decide::Report;

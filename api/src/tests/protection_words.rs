@@ -1,4 +1,4 @@
-//! The API has the same words as the rules, for what is converted by its name.
+//! The API's enums about protection match those of the rules, since they are converted by name.
 
 use api_types::protection as api;
 use log_format::event::{

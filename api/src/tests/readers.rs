@@ -77,7 +77,7 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         planted.check(audience, "mails", &messages(&host, before, audience));
     }
 
-    // The control: a way out that hides nothing.
+    // As a control, an output that hides nothing must show the markers.
     let views = host.world.views().clone();
     let whole = stored(&host, before).into_iter().map(|(index, entry)| crate::entry(index, &entry, &views));
     let whole = json!(Vec::from_iter(whole)).to_string();

@@ -37,7 +37,7 @@ impl FailoverFixture {
 async fn servers_are_searched_filtered_sorted_and_counted() {
     let site = FailoverFixture::start().await;
     site.describe_bank(json!({ "display_name": "Zürich Savings" })).await;
-    // The host reports of this one that it keeps ending.
+    // The fake health report says that this server keeps crashing.
     site.post(
         "vps",
         json!({ "name": "bank1", "host": "pbx-a", "partition": "bank", "memory_bytes": 1_u64 << 32 }),

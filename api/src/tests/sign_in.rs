@@ -12,7 +12,7 @@ use crate::ports::Reads;
 
 const ANA: &str = "ana@a.net";
 
-/// The code of the next step, at which the clock then stands.
+/// Advances the clock by one time step, and returns that step's code.
 fn next_code(host: &Host, seed: &totp::Seed) -> String {
     host.world.advance(Duration::from_secs(30));
     totp::code(seed, totp_step(host.world.now())).unwrap()

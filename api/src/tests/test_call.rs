@@ -1,4 +1,4 @@
-//! Test calls. The engines' double hears 98 of 100 packets.
+//! Test calls. The fake engine service receives 98 of 100 packets.
 
 use http::StatusCode;
 use log_format::event::Condition;

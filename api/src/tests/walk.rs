@@ -87,7 +87,8 @@ impl Route<'_> {
             let answer = self.send(&fixture, &members).await;
             let changes = changes_since(&fixture.site.host, before);
             if answer.status.is_success() {
-                // It was no mistake, such as any text as a note, and has used the good members up.
+                // The variant was valid, like any text as a note, and has changed the state. Start
+                // again.
                 fixture = RouteFixture::of(self.row).await?;
             } else if changes.is_empty() {
                 refusals += 1;
@@ -254,7 +255,7 @@ impl RouteFixture {
         self.site.host.world.submit_as(A, CommandBody::compute(ComputeCommand::RemoteReport(report)));
     }
 
-    /// Any other name is the file's text.
+    /// The content of a named test file. An unknown name is used as the content itself.
     fn file_named(&self, name: &str) -> Vec<u8> {
         match name {
             "export" => archive(Manifest::FILE, &manifest_of(&self.site.host, "bare")),
@@ -269,7 +270,7 @@ impl RouteFixture {
         }
     }
 
-    /// Replaces each `<<POINTER>>`. Of a link it takes the secret.
+    /// Replaces each `<<POINTER>>`. For a link, only its secret is inserted.
     fn filled(&self, text: &str) -> String {
         let Some((start, rest)) = text.split_once("<<") else { return text.to_owned() };
         let (pointer, end) = rest.split_once(">>").unwrap();

@@ -1,4 +1,4 @@
-//! A request holds wholly or not at all, and changes only what it names.
+//! A request takes effect completely or not at all, and changes only what it names.
 
 use http::Method;
 use log_format::event::Kind;
@@ -10,7 +10,7 @@ use super::host::{Answer, Host};
 use super::remotes::host;
 use crate::routes::PREFIX;
 
-/// What a host writes about requests and their callers, whatever became of them.
+/// The events that a host writes about requests and their callers, whatever the outcome.
 const RECORDS: [Kind; 5] =
     [Kind::RequestNoted, Kind::ApiTokensUsed, Kind::SessionsUsed, Kind::SignInsFailed, Kind::TotpFailed];
 

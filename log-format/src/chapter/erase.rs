@@ -1,4 +1,4 @@
-//! Erasure: a whole class is deleted, the seal stays.
+//! Erases a chapter's attack data by deleting the file of that class. The seal stays.
 
 use std::path::Path;
 
@@ -61,8 +61,8 @@ fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<E
     }
     sidecar.erase(part);
     match sidecar.write(disk, &directory) {
-        // The reserve may pay for the sidecar, which is small compared with the space that the
-        // erasure frees.
+        // On a full disk, release the reserve file to write the sidecar, which is small compared
+        // with the space that the erasure frees.
         Err(error) if error.is_full() && reserve::spend(disk, data)? => sidecar.write(disk, &directory)?,
         written => written?,
     }

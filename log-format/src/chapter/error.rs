@@ -9,7 +9,6 @@ use crate::ids::{ChapterNumber, LogIndex};
 /// A chapter could not be written or read.
 #[derive(Debug, Error)]
 pub enum ChapterError {
-    /// The disk failed.
     #[error("a chapter's files")]
     Disk(#[from] DiskError),
     /// A file is damaged and must be fetched from another host.

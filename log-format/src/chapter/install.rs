@@ -50,7 +50,7 @@ pub fn await_files<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), Ch
     Ok(replace(disk, &directory, SEAL, &seal.encode())?)
 }
 
-/// Whether a chapter, which has its seal, has no files yet.
+/// Whether a chapter has only its seal, and no files yet.
 pub fn is_awaited<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<bool, ChapterError> {
     let directory = directory_of(data, chapter);
     Ok(!is_there(disk, &directory.join(FILES))? && is_there(disk, &directory.join(SEAL))?)
@@ -79,7 +79,7 @@ pub fn install<D: Disk>(
     for ((part, summary), slot) in Part::ALL.into_iter().zip(seal.parts).zip(&mut files) {
         let is_erased = part.is_erasable() && known.is_erased(part);
         if is_erased {
-            // The other host had not erased this yet.
+            // The other host still had data that is erased here.
             disk::remove_if_there(disk, &new_name(&directory, part.file_name()))?;
         }
         let found = find(disk, &directory, part)?;

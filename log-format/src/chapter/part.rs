@@ -24,7 +24,7 @@ impl Part {
         }
     }
 
-    /// Its name in the chapter's directory.
+    /// The file's name in the chapter's directory.
     pub const fn file_name(self) -> &'static str {
         match self {
             Self::Entries => "entries.zst",
@@ -34,7 +34,7 @@ impl Part {
         }
     }
 
-    /// Whether it may be erased on its own.
+    /// Whether the file may be erased on its own.
     pub const fn is_erasable(self) -> bool {
         matches!(self, Self::Class(class) if class.is_erasable())
     }

@@ -1,5 +1,5 @@
 //! Erases the expiring events that earlier versions stored in the class `Control`, among others
-//! that stay. Each run of them is replaced by the roots of its subtrees, so the seal still
+//! that stay. Each run of them is replaced by the roots of its Merkle subtrees, so the seal still
 //! verifies.
 
 use std::path::Path;

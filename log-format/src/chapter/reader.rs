@@ -59,7 +59,8 @@ impl<D: Disk> ChapterReader<D> {
         &self.seal
     }
 
-    /// Whether the chapter is unchanged since it was opened: erased events must not be returned.
+    /// Whether the chapter is unchanged since it was opened. If not, the reader might return events
+    /// that have been erased since.
     pub(crate) fn is_current(&self, disk: &D, data: &Path) -> Result<bool, ChapterError> {
         let sidecar = Sidecar::read(disk, &directory_of(data, self.seal.chapter), self.seal.chapter)?;
         Ok(Some(sidecar) == self.sidecar)

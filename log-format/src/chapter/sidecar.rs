@@ -12,7 +12,7 @@ use crate::ids::ChapterNumber;
 use crate::seal::FORMAT;
 
 const MAGIC: [u8; 8] = *b"ELOGFILE";
-/// Bytes of the file.
+/// The length of the file in bytes.
 const LENGTH: usize = 176;
 
 /// Checksums of a chapter's files.

@@ -17,7 +17,6 @@ use crate::time::Timestamp;
 const RECORD_HEADER: usize = 17;
 /// Bytes of an event before its salt: kind, schema, class and time.
 const EVENT_HEADER: usize = 13;
-/// Bytes of a salt.
 const SALT: usize = 16;
 /// Offset of the acceptance time in an envelope.
 const ACCEPTED_AT: usize = 38;
@@ -28,18 +27,17 @@ const ENTRY: u8 = 1;
 const CONF_CHANGE: u8 = 2;
 const CONF_CHANGE_V2: u8 = 3;
 
-/// Bytes that no chapter can hold.
+/// Why an entry cannot be stored in a chapter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SplitError {
     /// Not an envelope of this version.
     #[error("its data is not an envelope: {0}")]
     Envelope(&'static str),
-    /// More than a chapter takes.
+    /// The entry is too large for a chapter.
     #[error("it is too large: {0} bytes")]
     Size(usize),
 }
 
-/// A split entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Split {
     /// What is kept for ever: the entry without salts and payloads.
@@ -64,12 +62,12 @@ pub struct EventPart<'a> {
 }
 
 impl EventPart<'_> {
-    /// Its kind; `None` if a newer version wrote it.
+    /// The event's kind; `None` if a newer version wrote it.
     pub fn kind(&self) -> Option<Kind> {
         Kind::from_code(u16::from_le_bytes(*self.header.first_chunk()?))
     }
 
-    /// The event's leaf in its class's tree. `payload` includes the salt, if there is one.
+    /// The event's leaf in its class's Merkle tree. `payload` includes the salt, if there is one.
     pub fn leaf(&self, payload: &[u8]) -> Hash {
         let (before, observed_at) = self.header.split_at_checked(5).unwrap_or_default();
         merkle::leaf([
@@ -84,7 +82,6 @@ impl EventPart<'_> {
 }
 
 impl Split {
-    /// Splits an entry.
     pub fn of(entry: &LogEntry) -> Result<Self, SplitError> {
         let LogEntry { index, term, kind, data } = entry;
         let code = match kind {

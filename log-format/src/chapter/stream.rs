@@ -25,10 +25,10 @@ const BUFFER: usize = 1 << 16;
 /// ones.
 const WINDOW: u32 = 23;
 
-/// Stands in place of a frame's length before a subtree of erased events.
+/// The marker that replaces a frame's length before a subtree of erased events.
 const SUBTREE: u32 = u32::MAX;
 
-/// The next thing in a file.
+/// One item of a chapter's file.
 pub(super) enum Frame {
     /// An entry or a payload.
     Whole(Vec<u8>),
@@ -130,7 +130,7 @@ fn sync<F: DiskFile>(file: &F) -> io::Result<()> {
     file.sync_data().map_err(io::Error::other)
 }
 
-/// Extracts the disk's error from one of the standard library.
+/// Recovers the [`DiskError`] from an [`io::Error`].
 pub(crate) fn disk_error(error: io::Error, path: &Path) -> DiskError {
     match error.downcast::<DiskError>() {
         Ok(error) => error,
@@ -189,7 +189,7 @@ pub(super) struct FrameReader<F: DiskFile> {
     chapter: ChapterNumber,
     part: Part,
     raw: u64,
-    /// What the seal expects.
+    /// The summary of this file in the seal.
     expected: PartSummary,
     frames: u64,
     /// The number of frames at the end of the last subtree; zero if there was none.

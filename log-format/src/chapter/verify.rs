@@ -11,7 +11,7 @@ use crate::event::Class;
 use crate::merkle::{self, Tree};
 use crate::seal::Seal;
 
-/// The contents of a sound chapter.
+/// The counts of a chapter that has passed verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerifiedChapter {
     pub entries: u64,

@@ -1,4 +1,4 @@
-//! A shortcut for the payload of an attack, which most entries of a log have.
+//! A fast path for decoding attacks, which make up most entries of a log.
 //!
 //! It reads the forms that the encoder writes. Anything else is left to the general decoder, which
 //! alone decides what is an error.
@@ -8,9 +8,9 @@ use std::net::IpAddr;
 use crate::bytes::Fields;
 use crate::event::{AttackKind, AttackObserved, Country, Evidence, Rule, Sanction, Scope, Text};
 
-/// The first byte of a number in two more bytes. Lower bytes are the number itself.
+/// The prefix of a 16-bit varint. Lower bytes are the number itself.
 const WIDE_16: u8 = 251;
-/// The first byte of a number in four more bytes.
+/// The prefix of a 32-bit varint.
 const WIDE_32: u8 = 252;
 
 /// The attack that the general decoder would return; `None` if the payload needs the general

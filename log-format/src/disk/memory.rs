@@ -20,7 +20,7 @@ use super::{Access, Disk, DiskError, DiskFile, Operation, SECTOR, Space};
 /// Free space of a new disk: more than a test writes.
 const DEFAULT_CAPACITY: u64 = 1 << 40;
 
-/// A disk in memory. Clones are the same disk; [`MemoryDisk::fork`] is another one.
+/// A disk in memory. Clones share the same disk; [`MemoryDisk::fork`] makes an independent copy.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryDisk {
     state: Arc<Mutex<State>>,
@@ -31,7 +31,7 @@ pub struct MemoryDisk {
 pub struct Fault {
     /// The operation that fails.
     pub operation: Operation,
-    /// How many of that operation succeed first.
+    /// How many operations of that kind succeed first.
     pub after: u32,
     /// The error that the caller gets, such as [`io::ErrorKind::Other`] for a failed device or
     /// [`io::ErrorKind::StorageFull`].
@@ -126,7 +126,6 @@ impl Default for State {
 }
 
 impl MemoryDisk {
-    /// An empty disk.
     pub fn new() -> Self {
         Self::default()
     }

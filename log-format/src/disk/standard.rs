@@ -19,7 +19,7 @@ const DIRECTORY_MODE: u32 = 0o700;
 #[repr(align(4096))]
 struct Zeros([u8; ZEROS_BYTES]);
 
-/// The bytes of zeros that are written at once. They are a part of the executable.
+/// The number of zeros that are written at once. The buffer is part of the executable.
 const ZEROS_BYTES: usize = 256 << 10;
 static ZEROS: Zeros = Zeros([0; ZEROS_BYTES]);
 
@@ -45,8 +45,8 @@ fn named<T>(operation: Operation, path: &Path, result: io::Result<T>) -> Result<
     result.map_err(|source| DiskError::new(operation, path, source))
 }
 
-/// Opens no symbolic link: otherwise the directory's owner could make root write to another file,
-/// or give it away.
+/// Refuses symbolic links, with which the directory's owner could make root write to another file,
+/// or change that file's owner.
 pub const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 
 /// Gives a file that root creates to the owner of its directory, so that a host can continue
@@ -179,7 +179,7 @@ impl DiskFile for StdFile {
             named(Operation::Write, &self.path, back)?;
         }
         let done = match direct {
-            // A file system that accepts the flag may still want other sizes.
+            // A file system that accepts `O_DIRECT` may still require another alignment.
             Err(error) if is_direct && error.kind() == io::ErrorKind::InvalidInput => write(),
             done => done,
         };

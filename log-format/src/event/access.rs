@@ -14,7 +14,7 @@ use crate::time::Timestamp;
 pub struct SignedIn {
     /// The new session.
     pub session: CredentialId,
-    /// The host that opened it.
+    /// The host that opened the session.
     pub host: HostId,
     /// The user's address.
     pub address: IpAddr,
@@ -41,7 +41,7 @@ pub struct SignInsFailed {
     /// The time of the first failure, by the host's clock.
     pub since: Timestamp,
     pub count: u64,
-    /// The first [`Self::MAX_ADDRESSES`] addresses that they came from.
+    /// The first [`Self::MAX_ADDRESSES`] source addresses of the failures.
     pub addresses: Vec<IpAddr>,
 }
 
@@ -62,7 +62,7 @@ impl SignInsFailed {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionsUsed {
     pub sessions: Vec<CredentialId>,
-    /// When, by the host's clock.
+    /// The time of use, by the host's clock.
     pub at: Timestamp,
 }
 
@@ -79,7 +79,6 @@ impl SessionsUsed {
 pub struct SessionsEnded {
     pub sessions: Vec<CredentialId>,
     pub cause: SessionEnd,
-    /// Who ended them.
     pub by: Actor,
 }
 
@@ -96,9 +95,9 @@ named! {
     /// Why a session ended.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum SessionEnd {
-        /// Its user signed out.
+        /// The user signed out.
         SignedOut = "signed-out",
-        /// An administrator ended it.
+        /// An administrator ended the session.
         Revoked = "revoked",
         /// The session has timed out, or newer sessions have displaced it.
         Expired = "expired",
@@ -126,11 +125,10 @@ impl ChangeRequested {
 /// One use of a credential, without its secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Credential {
-    /// A session or a token.
     pub kind: CredentialKind,
-    /// Its public name.
+    /// The credential's public id.
     pub id: CredentialId,
-    /// The address from which it was used.
+    /// The client's address.
     pub address: IpAddr,
 }
 

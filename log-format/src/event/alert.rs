@@ -8,7 +8,7 @@ use crate::ids::HostId;
 use crate::time::Timestamp;
 
 named! {
-    /// How urgent an alert is, the gravest first.
+    /// How urgent an alert is, the most severe first.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Severity {
         /// Phones do not work, or something is not protected.
@@ -45,24 +45,25 @@ pub struct AlertSubject {
     pub kind: SubjectKind,
     /// The id of a host or a server, the address of a system, or else the name.
     pub id: String,
-    /// The name that people see.
+    /// The display name.
     pub name: String,
 }
 
-/// An alert. It never has the account or the address of a phone.
+/// An alert. It never contains the account or the address of a phone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
     /// Stays the same whenever this problem of this subject comes back.
     pub id: String,
-    /// A word for programs, such as `server-silent`. It is text, so that a new kind needs no level.
+    /// A machine-readable name, such as `server-silent`. It is text, so that a new kind needs no
+    /// new format level.
     pub kind: String,
     pub severity: Severity,
     pub subject: AlertSubject,
-    /// The host of its subject, if that has one.
+    /// The subject's host, if it has one.
     pub host: Option<HostId>,
     /// The only host that can see the problem, and so ends the alert; `None`: the leader does.
     pub reporter: Option<HostId>,
-    /// The servers that it concerns, at most [`Self::MAX_SERVERS`].
+    /// The affected servers, at most [`Self::MAX_SERVERS`].
     pub servers: Vec<Subject>,
     /// When the problem began.
     pub since: Timestamp,
@@ -70,7 +71,7 @@ pub struct Alert {
     pub text: String,
     /// An error message that may quote something of its servers; empty if there is none.
     pub error: String,
-    /// What to do.
+    /// What an administrator should do.
     pub remedy: String,
 }
 
@@ -86,7 +87,7 @@ fn list_alerts(alerts: &[Alert], out: &mut Fields) {
     out.strings("subjects", &each(|alert| &alert.subject.name));
 }
 
-/// Alerts have begun, or have outlasted their silence.
+/// Alerts have begun, or are still open when their silence ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertsRaised {
     pub alerts: Vec<Alert>,
@@ -124,7 +125,7 @@ pub struct AlertSilenced {
     pub alert: String,
     /// The alert's kind.
     pub kind: String,
-    /// For how many seconds from now; 0 ends a silence.
+    /// The duration of the silence from now on; 0 ends a silence.
     pub seconds: u32,
 }
 

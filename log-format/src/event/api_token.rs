@@ -10,7 +10,7 @@ use super::{Fields, Person, Text};
 use crate::ids::CredentialId;
 use crate::time::Timestamp;
 
-/// The public name of an API token: the eight letters and digits behind `plsd_`.
+/// The public id of an API token: the eight letters and digits after `plsd_`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ApiTokenId([u8; 8]);
 
@@ -26,7 +26,7 @@ impl ApiTokenId {
         CredentialId::new(u128::from(u64::from_le_bytes(self.0)).to_le_bytes())
     }
 
-    /// Reads [`Self::credential`].
+    /// The inverse of [`Self::credential`].
     pub fn of(credential: CredentialId) -> Self {
         Self(credential.get().first_chunk().copied().unwrap_or_default())
     }
@@ -38,16 +38,15 @@ impl fmt::Display for ApiTokenId {
     }
 }
 
-/// How a token has fewer rights than its owner. The default narrows nothing.
+/// Restricts a token to fewer rights than its owner has. The default restricts nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "Narrowing")]
 pub struct TokenRestrictions {
-    /// Whether it may change nothing.
     pub is_read_only: bool,
-    /// The customers for which it works; empty: all of the owner's.
+    /// The customers that the token may access; empty means all of the owner's.
     #[serde(rename = "partitions")]
     pub customers: Vec<String>,
-    /// The networks from which it works; empty: all.
+    /// The networks from which the token may be used; empty means all.
     pub networks: Vec<IpNet>,
     /// When the token expires; `None`: never.
     pub until: Option<Timestamp>,
@@ -68,11 +67,10 @@ impl TokenRestrictions {
 /// An API token was created.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiTokenCreated {
-    /// Its owner.
+    /// The token's owner.
     pub user: Person,
-    /// Its public name.
     pub token: ApiTokenId,
-    /// What it is for, in the owner's words.
+    /// The owner's description of the token.
     pub name: String,
     /// SHA-256 of the whole token.
     pub hash: [u8; 32],
@@ -93,7 +91,7 @@ impl ApiTokenCreated {
 /// These API tokens are invalid from this entry on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiTokensRevoked {
-    /// Their owner.
+    /// The tokens' owner.
     pub user: Person,
     /// The tokens. In a command, an empty list asks for all of the owner's.
     pub tokens: Vec<ApiTokenId>,
@@ -111,11 +109,11 @@ impl ApiTokensRevoked {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenUse {
     pub token: ApiTokenId,
-    /// When, by the host's clock.
+    /// The time of use, by the host's clock.
     pub at: Timestamp,
     /// The client's address.
     pub address: IpAddr,
-    /// The first word of its User-Agent, such as `curl`.
+    /// The first word of the client's User-Agent, such as `curl`.
     pub client: Text,
 }
 

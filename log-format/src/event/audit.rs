@@ -10,7 +10,7 @@ use crate::time::Timestamp;
 /// A request to the API, without its query and its body.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpRequest {
-    /// Its id in the answer and in the host's log.
+    /// The request's id in the response and in the host's log.
     pub id: Text,
     /// Such as `DELETE`.
     pub method: Text,
@@ -40,7 +40,7 @@ pub struct CallerIdentified {
     pub user: Option<Person>,
     /// The name of the API token.
     pub token_name: Option<String>,
-    /// The request, if the host that took it sent it along.
+    /// The request, if the host that received it has passed it on.
     pub request: Option<Box<HttpRequest>>,
 }
 
@@ -113,11 +113,10 @@ impl AuditRetentionSet {
     }
 }
 
-/// An administrator let the routine events and automatic blocks expire that version 0.2.0 and
-/// earlier wrote. This cannot be undone.
+/// An administrator allowed the routine events and automatic blocks written by version 0.2.0 and
+/// earlier to expire. This cannot be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OldEventsExpire {
-    /// Who ordered it.
     pub by: super::Actor,
 }
 

@@ -13,13 +13,13 @@ named! {
         Start = "start",
         Stop = "stop",
         Restart = "restart",
-        /// Moves it to another host.
+        /// Moves the server to another host.
         Move = "move",
-        /// Copies it with each of its replication jobs.
+        /// Runs each of the server's replication jobs for it.
         Replicate = "replicate",
-        /// Backs it up with each of its backup jobs.
+        /// Runs each of the server's backup jobs for it.
         Backup = "backup",
-        /// Runs a command in it, and rolls it back if it no longer serves.
+        /// Runs a command in the server, and rolls the server back if it no longer serves.
         Update = "update",
     }
 }
@@ -30,18 +30,17 @@ pub struct BatchWork {
     pub action: BatchAction,
     /// The target of a move; `None`: the cluster chooses one for each server.
     pub to: Option<HostId>,
-    /// How long each server waits for a moment without a call; `None`: it does not.
+    /// How long each server may wait for a moment without a call; `None` means no waiting.
     pub idle_seconds: Option<u32>,
 }
 
-/// A person has asked for the same work on many servers.
+/// A user has requested the same work on many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchOrdered {
     pub batch: BatchId,
     pub work: BatchWork,
     /// The servers, in the order in which their work begins.
     pub servers: Vec<ServerId>,
-    /// Who has asked.
     pub by: Actor,
     /// The user with whose rights each item is done; `None`: a host's own administrator.
     pub user: Option<UserId>,
@@ -64,19 +63,17 @@ impl BatchOrdered {
     }
 }
 
-/// How far the work on one server of a batch is.
+/// The state of the work on one server of a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TurnState")]
 pub enum BatchItemState {
-    /// Its work has begun; for a copy, in these runs.
+    /// The work has begun. A replication or backup is done in these runs of its jobs.
     Running(Vec<RunId>),
-    /// Its work is done.
     Done,
-    /// A rule has refused its work, with this code and this message.
+    /// A rule has refused the work, with this code and this message.
     Refused(String, String),
-    /// Its work has failed.
     Failed(Problem),
-    /// Its work was cancelled, or a later command has overruled it.
+    /// The work was cancelled, or a later command has overruled it.
     Cancelled,
 }
 
@@ -86,7 +83,7 @@ pub enum BatchItemState {
 pub struct BatchItem {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The task that does its work, if one does.
+    /// The task that does the work, if there is one.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
     pub state: BatchItemState,
@@ -99,7 +96,7 @@ pub struct BatchAdvanced {
     /// The items in their new states.
     #[serde(rename = "turns")]
     pub items: Vec<BatchItem>,
-    /// Who has asked for the batch, and so is the author of the entry's other events.
+    /// The user who requested the batch, and so is the author of the entry's other events.
     pub by: Actor,
 }
 

@@ -29,7 +29,6 @@ pub struct BridgeObserved {
     pub host: HostId,
     /// The network's name.
     pub network: String,
-    /// What the host has.
     pub state: BridgeState,
 }
 
@@ -42,13 +41,14 @@ impl BridgeObserved {
     }
 }
 
-/// The hosts' first reports have shown whether a network is the cluster's own or the
-/// administrator's. That holds until the network is removed.
+/// The hosts' first reports have shown whether the cluster or the administrator manages a network.
+/// This stays fixed until the network is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkClassified {
     /// The network's name.
     pub network: String,
-    /// Whether it is the cluster's own, so that hosts make its bridge and are its gateway.
+    /// Whether the cluster manages the network, so that hosts create its bridge and are its
+    /// gateway.
     pub is_own: bool,
 }
 

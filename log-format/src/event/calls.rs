@@ -7,19 +7,19 @@ use super::Fields;
 /// How long calls are kept. 0 days: not at all.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRetention {
-    /// The days for SIP messages.
+    /// How many days SIP messages are kept.
     pub message_days: u16,
-    /// The days for the summaries of calls.
+    /// How many days the summaries of calls are kept.
     pub summary_days: u16,
 }
 
 impl CallRetention {
-    /// The retention of a new cluster until a person chooses one. No event holds it, so it must
-    /// never change.
+    /// The default retention, until a user chooses one. No event records it, so it must never
+    /// change.
     pub const USUAL: Self = Self { message_days: 7, summary_days: 30 };
     /// The default size of each host's call records. Like `USUAL`, it must never change.
     pub const USUAL_BYTES: u64 = 2 << 30;
-    /// The most that a cluster can choose.
+    /// The longest retention that a cluster can choose.
     pub const LONGEST: Self = Self { message_days: 90, summary_days: 400 };
 
     /// Caps this retention at `limit`, and keeps no message for longer than its summary.
@@ -36,7 +36,6 @@ pub struct CallRecordsSet {
     /// The customer; `None`: the cluster.
     #[serde(rename = "partition")]
     pub customer: Option<String>,
-    /// The times from now on.
     pub retention: CallRetention,
     /// The maximum size of each host's call records; `None` for a customer.
     pub size_bytes: Option<u64>,
@@ -60,7 +59,7 @@ impl CallRecordsSet {
 pub struct CallsRead {
     /// A server's name, or the address of a named system.
     pub system: String,
-    /// The customer that owns it.
+    /// The customer that owns the system.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Whether the user reads SIP messages, and not only summaries.

@@ -6,22 +6,22 @@ use super::named::named;
 use super::{Fields, Sealed, Subject};
 use crate::time::Timestamp;
 
-/// An authority, and how the cluster deals with it.
+/// The settings for an ACME certificate authority (CA).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcmeSettings {
-    /// The URL of its directory.
+    /// The URL of the CA's ACME directory.
     pub directory: String,
     /// The account's contact.
     pub email: String,
-    /// The certificates, as PEM, that vouch for the directory's server in place of the system's.
+    /// The root certificates, as PEM, that verify the directory's server in place of the system's.
     pub directory_ca: Option<String>,
     /// The name of the hook that sets records in DNS.
     pub dns_hook: Option<String>,
-    /// Whether the directory may have a private address: it was named at a host's shell.
+    /// Whether the directory may have a private address, because it was set at a host's shell.
     pub may_be_inside: bool,
 }
 
-/// The cluster has an account at an authority.
+/// The cluster has an ACME account at a CA.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcmeSet {
     pub settings: AcmeSettings,
@@ -55,14 +55,14 @@ impl CertificateNamesGiven {
 }
 
 named! {
-    /// What a person wants for a name.
+    /// The requested change for a DNS name.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum CertificateChange {
-        /// It gets a certificate.
+        /// The name gets a certificate.
         Add = "add",
-        /// Its certificate is renewed now.
+        /// The name's certificate is renewed now.
         Renew = "renew",
-        /// It is no longer renewed.
+        /// The name's certificate is no longer renewed.
         Remove = "remove",
     }
 }
@@ -75,7 +75,7 @@ pub struct CertificateChanged {
     /// The name in DNS.
     pub name: String,
     pub change: CertificateChange,
-    /// Whether it counts for the orders that the server's customer may cause.
+    /// Whether the change counts against the customer's limit of ACME orders.
     pub is_charged: bool,
 }
 
@@ -89,27 +89,26 @@ impl CertificateChanged {
     }
 }
 
-/// An authority has issued a certificate.
+/// A CA has issued a certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateIssued {
     /// The server; `None`: the console.
     pub server: Option<Subject>,
     pub names: Vec<String>,
-    /// The authority's directory.
+    /// The URL of the CA's directory.
     pub directory: String,
-    /// Its serial number, in hexadecimal.
+    /// The serial number, in hexadecimal.
     pub serial: String,
-    /// When it is to be renewed.
     pub renew_at: Timestamp,
     pub expires_at: Timestamp,
-    /// Its private key and then its chain, as PEM.
+    /// The private key followed by the chain, as PEM.
     pub pem: Sealed,
 }
 
 impl CertificateIssued {
-    /// The new time of renewal if the authority suggests this window; `None`: the time stays. The
-    /// serial number spreads renewals over the window. No authority delays a renewal by more than
-    /// half of the remaining validity.
+    /// The new renewal time if the CA suggests this window; `None` if the time stays. The serial
+    /// number spreads renewals over the window. A CA cannot delay a renewal by more than half of
+    /// the remaining validity.
     pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
         let share = self
             .serial
@@ -138,17 +137,17 @@ pub struct CertificateFailed {
     pub server: Option<Subject>,
     /// The names of the order.
     pub names: Vec<String>,
-    /// When, by the leader's clock.
+    /// The time of the failure, by the leader's clock.
     pub at: Timestamp,
     pub problem: String,
     /// The error of the DNS hook, if that has failed. Only the provider sees it.
     pub hook_problem: Option<String>,
-    /// The time before which the authority wants no further order.
+    /// The time before which the CA accepts no further order.
     pub not_before: Option<Timestamp>,
 }
 
 impl CertificateFailed {
-    /// The words in `problem` if a rate limit of the authority has refused the order.
+    /// The text in `problem` if a rate limit of the CA has refused the order.
     pub const RATE_LIMITED: &str = "the authority says rateLimited";
 
     /// Whether a rate limit has refused the order.
@@ -165,16 +164,14 @@ impl CertificateFailed {
     }
 }
 
-/// An authority has asked for another time of renewal (RFC 9773), as it does after a revocation.
+/// A CA has asked for another renewal time (RFC 9773), as it does after a revocation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenewalRescheduled {
     /// The server; `None`: the console.
     pub server: Option<Subject>,
     /// The certificate's names.
     pub names: Vec<String>,
-    /// Its serial number.
     pub serial: String,
-    /// When it is to be renewed.
     pub renew_at: Timestamp,
 }
 
@@ -195,11 +192,11 @@ pub struct CertificateInstalled {
     pub subject: Subject,
     /// The certificate's serial number.
     pub serial: String,
-    /// Since when the log knows this run of the server.
+    /// The start time in the log of the server's current run.
     pub run: Timestamp,
     /// Whether the server was seen to show the certificate on port 5061.
     pub is_in_use: bool,
-    /// What has failed, in the guest's words.
+    /// The guest's error message, if the installation has failed.
     pub problem: Option<String>,
 }
 
@@ -218,9 +215,8 @@ impl CertificateInstalled {
 pub struct CertificateNoted {
     pub subject: Subject,
     pub names: Vec<String>,
-    /// The authority's directory.
+    /// The URL of the CA's directory.
     pub directory: String,
-    /// Its serial number.
     pub serial: String,
     pub expires_at: Timestamp,
     /// The certificate without its chain, as DER.
@@ -240,7 +236,7 @@ impl CertificateNoted {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeysExposed {
     pub subject: Subject,
-    /// Whether another customer gets them.
+    /// Whether another customer gets the keys.
     pub has_new_owner: bool,
 }
 
@@ -251,16 +247,15 @@ impl KeysExposed {
     }
 }
 
-/// An authority has revoked a certificate whose key was exposed, or will not do so.
+/// A CA has revoked a certificate whose key was exposed, or has declined to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateRevoked {
     /// The server, as it was when it got the certificate.
     pub subject: Subject,
     /// The certificate's names.
     pub names: Vec<String>,
-    /// Its serial number.
     pub serial: String,
-    /// Why it stays valid; `None`: it is revoked.
+    /// Why the certificate stays valid; `None` if it is revoked.
     pub problem: Option<String>,
 }
 

@@ -11,7 +11,7 @@ use crate::time::Timestamp;
 pub struct ChapterCut {
     /// The chapter, one more than the previous one.
     pub chapter: ChapterNumber,
-    /// Its last entry.
+    /// The chapter's last entry.
     pub last: LogIndex,
 }
 
@@ -44,7 +44,7 @@ impl ChapterSealed {
 pub struct SealWitnessed {
     pub chapter: ChapterNumber,
     pub host: HostId,
-    /// Its Ed25519 signature of the seal's hash (RFC 8032), 64 bytes.
+    /// The host's Ed25519 signature of the seal's hash (RFC 8032), 64 bytes.
     pub signature: Vec<u8>,
 }
 
@@ -62,7 +62,7 @@ impl SealWitnessed {
 pub struct StateSaved {
     pub chapter: ChapterNumber,
     pub host: HostId,
-    /// The form of the state. Only states of one form can be compared.
+    /// The version of the state's format. Only states of the same version can be compared.
     pub form: u32,
     /// The state's hash.
     pub hash: [u8; 32],
@@ -85,7 +85,6 @@ pub struct RetentionCut {
     pub chapter: ChapterNumber,
     /// The last entry of that chapter.
     pub last: LogIndex,
-    /// Who ordered it.
     pub by: Actor,
 }
 

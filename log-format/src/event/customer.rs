@@ -15,11 +15,10 @@ use crate::time::Timestamp;
 pub struct CustomerListed {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// Which of its lists.
     pub list: AddressList,
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// When the entry ends; `None`: when a user removes it.
+    /// When the entry expires; `None`: it stays until a user removes it.
     pub until: Option<Timestamp>,
     /// A user's note; may be empty.
     pub note: Text,
@@ -40,7 +39,6 @@ impl CustomerListed {
 pub struct CustomerDelisted {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// Which of its lists.
     pub list: AddressList,
     pub network: IpNet,
 }
@@ -60,7 +58,7 @@ pub struct CustomerUnblocked {
     pub customer: String,
     /// The blocked address.
     pub source: IpAddr,
-    /// When this ends at the latest.
+    /// When the unblock ends at the latest.
     pub until: Timestamp,
 }
 
@@ -93,7 +91,6 @@ impl UnblockEnded {
 pub struct CustomerCountriesSet {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// Its countries.
     pub geo: GeoProtection,
 }
 
@@ -131,7 +128,7 @@ pub struct CustomerSuspended {
     pub customer: String,
     /// The provider's reason; may be empty.
     pub reason: String,
-    /// The servers that start when it is resumed.
+    /// The servers to start when the customer is resumed.
     pub running: Vec<ServerId>,
     /// Whether the cluster goes on to remove the customer with all that it has.
     pub is_removed: bool,
@@ -166,17 +163,17 @@ pub struct CustomerDescribed {
     #[serde(rename = "partition")]
     pub customer: String,
     pub display_name: String,
-    /// The person to call or write to.
+    /// The customer's contact person.
     pub contact: String,
     /// A note that only the provider sees.
     pub note: String,
 }
 
 impl CustomerDescribed {
-    /// Stands for each character of a masked text. No person can enter it.
+    /// Replaces each character of a masked text. Users cannot enter it.
     const MASK: char = '\0';
 
-    /// Whether it only records the change, whose texts are in another event of the entry.
+    /// Whether this is the masked copy, whose real texts are in another event of the entry.
     pub fn is_masked(&self) -> bool {
         self.contact.starts_with(Self::MASK) || self.note.starts_with(Self::MASK)
     }
@@ -188,7 +185,7 @@ impl CustomerDescribed {
         has_texts.then(|| Self { contact: mask(&self.contact), note: mask(&self.note), ..self.clone() })
     }
 
-    /// Contact and note name people, so they stay out of all that shows or exports fields.
+    /// Leaves out contact and note, since they name people and must not be shown or exported.
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("partition", &self.customer);
         out.string("display_name", &self.display_name);

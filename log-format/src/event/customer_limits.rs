@@ -1,4 +1,4 @@
-//! What binds a customer besides quotas: the provider's limits, and what counts against the quotas.
+//! Events about the limits that the provider imposes on a customer, and what counts against quotas.
 
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,6 @@ impl VolumeMeasured {
 pub struct ServerRemembered {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Its settings.
     pub profile: ServerSpec,
 }
 
@@ -77,7 +76,7 @@ impl ServerRemembered {
 /// The days and months of usage follow another time zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BillingZoneSet {
-    /// Its name, such as `Europe/Berlin`.
+    /// The IANA name, such as `Europe/Berlin`.
     pub time_zone: String,
 }
 

@@ -7,11 +7,12 @@ use super::{Fields, Profile, Subject};
 use crate::ids::{Epoch, RecoveryPointId, UserId};
 use crate::time::Timestamp;
 
-/// The deletion of a server, which ends in the same entry, can be undone.
+/// A deleted server's data is kept, so that the deletion, which ends in the same entry, can be
+/// undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerKept {
     pub subject: Subject,
-    /// The snapshot with its newest data.
+    /// The snapshot with the server's newest data.
     pub point: RecoveryPointId,
     /// When the snapshot is erased at the latest.
     pub until: Timestamp,
@@ -29,7 +30,7 @@ impl ServerKept {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerUndeleted {
     pub subject: Subject,
-    /// Its epoch from now on.
+    /// The server's new epoch.
     pub epoch: Epoch,
 }
 
@@ -44,11 +45,11 @@ named! {
     /// Why kept data is erased.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum PurgeCause {
-        /// Its days are over, or its snapshot is gone.
+        /// The retention period is over, or the snapshot is gone.
         Expired = "expired",
-        /// A person has asked for it.
+        /// A user has requested the erasure.
         Asked = "asked",
-        /// Its pool is nearly full.
+        /// The pool is nearly full.
         Room = "room",
     }
 }
@@ -80,14 +81,14 @@ pub struct KeptUser {
 pub struct CustomerKept {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// When its data is erased at the latest.
+    /// When the customer's data is erased at the latest.
     pub until: Timestamp,
-    /// At most [`Self::MAX_USERS`] of its users.
+    /// At most [`Self::MAX_USERS`] of the customer's users.
     pub users: Vec<KeptUser>,
 }
 
 impl CustomerKept {
-    /// The most users that come back with a customer.
+    /// The maximum number of users that are restored with a customer.
     pub const MAX_USERS: usize = 512;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -97,15 +98,15 @@ impl CustomerKept {
     }
 }
 
-/// A removed customer begins to come back, or all that can is back.
+/// The restoration of a removed customer has begun or ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerUndeleted {
-    /// Its name from now on.
+    /// The customer's name from now on.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The time of the entry with its [`CustomerKept`].
     pub removed_at: Timestamp,
-    /// Whether this is the end of its return.
+    /// Whether the restoration has ended.
     pub is_complete: bool,
 }
 
@@ -120,7 +121,7 @@ impl CustomerUndeleted {
 /// The removal of a customer cannot be undone any more, and its data is erased.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerPurged {
-    /// The name that it had, which may be another customer's by now.
+    /// The customer's former name, which may be another customer's by now.
     pub former: String,
     /// The time of the entry with its [`CustomerKept`].
     pub removed_at: Timestamp,

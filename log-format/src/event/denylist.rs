@@ -52,14 +52,14 @@ pub enum BlockReason {
         attack: AttackKind,
         /// How certain the source address is.
         evidence: Evidence,
-        /// How often within the rule's window, over all hosts.
+        /// How often the rule's condition was met within its window, over all hosts.
         count: u32,
-        /// The victim of the packet that triggered it.
+        /// The victim of the packet that triggered the rule.
         victim: IpAddr,
-        /// Whether its User-Agent is that of a known attack tool.
+        /// Whether the packet's User-Agent is that of a known attack tool.
         known_user_agent: bool,
     },
-    /// An administrator blocked it.
+    /// An administrator blocked the address.
     Manual {
         by: Actor,
         /// A note; may be empty.
@@ -113,9 +113,8 @@ impl AddressReleased {
 /// Why an address was released.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReleaseCause {
-    /// Its time was over.
     Expired,
-    /// An administrator released it.
+    /// An administrator released the address.
     Manual {
         by: Actor,
     },
@@ -139,7 +138,7 @@ pub struct AddressDenied {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
     pub reason: DenyReason,
-    /// Its end; `None`: until an administrator removes it.
+    /// When the entry expires; `None`: it stays until an administrator removes it.
     pub until: Option<Timestamp>,
 }
 
@@ -155,14 +154,14 @@ impl AddressDenied {
 /// Why an address is denied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DenyReason {
-    /// It was blocked more often than the threshold allows.
+    /// The address was blocked more often than the threshold allows.
     Threshold {
-        /// How many dynamic blocks it had.
+        /// How many dynamic blocks the address had.
         blocks: u32,
         /// The attack that exceeded the threshold.
         last: BlockReason,
     },
-    /// An administrator denied it.
+    /// An administrator denied the address.
     Manual {
         by: Actor,
         /// A note; may be empty.
@@ -190,9 +189,8 @@ impl DenyReason {
 pub struct AddressAllowed {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// Its end; `None`: until an administrator removes it.
+    /// When the entry expires; `None`: it stays until an administrator removes it.
     pub until: Option<Timestamp>,
-    /// Who allowed it.
     pub by: Actor,
     /// A note; may be empty.
     pub note: Text,
@@ -238,7 +236,7 @@ impl AddressDelisted {
     }
 }
 
-/// The end of a list entry, which administrators remove if it has none.
+/// Adds a list entry's expiry to the fields. An entry without one stays until it is removed.
 fn list_end(until: Option<Timestamp>, out: &mut Fields) {
     match until {
         Some(until) => out.word("until", until),

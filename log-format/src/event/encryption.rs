@@ -22,11 +22,11 @@ named! {
     /// Why a host cannot encrypt.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum EncryptionObstacle {
-        /// Its kernel has no WireGuard.
+        /// The kernel has no WireGuard.
         Kernel = "kernel",
         /// The program `wg` is not installed.
         Program = "program",
-        /// None of its interfaces has its address in the cluster, as behind NAT.
+        /// No interface of the host has the host's cluster address, as behind NAT.
         Address = "address",
     }
 }
@@ -49,7 +49,7 @@ impl KeySlot {
         if generation.is_multiple_of(2) { Self::Even } else { Self::Odd }
     }
 
-    /// Its UDP port.
+    /// The UDP port of this slot's device.
     pub const fn port(self) -> u16 {
         match self {
             Self::Even => 4_787,
@@ -76,20 +76,20 @@ pub struct TunnelEnd {
     pub key_slot: Option<KeySlot>,
 }
 
-/// What a host sees of its encryption. It is empty while none of its tunnels is to be encrypted.
+/// The state of a host's tunnel encryption. Empty while none of its tunnels is to be encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HostEncryption {
-    /// Why it cannot encrypt.
+    /// Why the host cannot encrypt.
     #[serde(rename = "lack")]
     pub obstacle: Option<EncryptionObstacle>,
     /// The host's key for each slot, the newer one last.
     pub keys: Vec<TunnelKey>,
-    /// Its tunnels that are to be encrypted.
+    /// The host's tunnels that are to be encrypted.
     pub tunnels: Vec<TunnelEnd>,
 }
 
 impl HostEncryption {
-    /// The generation of its newer key.
+    /// The generation of the host's newer key.
     pub fn generation(&self) -> Option<u32> {
         self.keys.last().map(|key| key.generation)
     }
@@ -124,7 +124,6 @@ impl EncryptionObserved {
 /// A user has chosen which tunnels are encrypted, or has asked for new keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct EncryptionSet {
-    /// Which tunnels are encrypted.
     pub encrypt: Encrypt,
     /// The hosts rotate their keys until they have at least this generation.
     pub generation: u32,

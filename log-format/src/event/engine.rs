@@ -35,7 +35,7 @@ named! {
 
 impl StoreKind {
     /// The engine that runs the volumes of this kind of store. For a pool, which may be a shared
-    /// one, ask [`Self::inner`] first.
+    /// one, call [`Self::inner`] first.
     pub const fn engine(self) -> EngineKind {
         match self {
             Self::Btrfs | Self::Zfs | Self::Rbd => EngineKind::Lxc,
@@ -83,7 +83,7 @@ pub enum Virtualization {
     SoftwareKvm(String),
     /// A test guest that runs a single instruction failed with this `errno`.
     KvmRunFailed(i32),
-    /// The processor runs virtual machines, and lacks the named models that are newer than this.
+    /// The processor runs virtual machines, but supports named CPU models only up to this one.
     ActiveUpTo(CpuModel),
 }
 
@@ -93,7 +93,7 @@ impl Virtualization {
         matches!(self, Self::Active | Self::ActiveUpTo(_))
     }
 
-    /// The newest named model that the processor has, if it lacks this one.
+    /// The newest named CPU model that the processor supports, if it does not support `model`.
     pub fn below(&self, model: CpuModel) -> Option<CpuModel> {
         if let Self::ActiveUpTo(newest) = self { (*newest < model).then_some(*newest) } else { None }
     }
@@ -115,7 +115,6 @@ impl fmt::Display for Virtualization {
 /// A template from which a host can create servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Template {
-    /// The template's name.
     pub name: String,
     /// The engine that runs servers made from the template.
     pub engine: EngineKind,
@@ -131,7 +130,6 @@ pub struct Template {
 pub struct Pool {
     /// The pool's name, unique on its host.
     pub name: String,
-    /// The pool's storage technology.
     pub kind: StoreKind,
     /// The pool's folder, loop file or ZFS dataset. For `rbd` it is `FSID/POOL`, which is the same
     /// on all hosts that share the pool.
@@ -154,7 +152,7 @@ pub enum PoolSite {
     Ceph(Box<(CephPool, Sealed)>),
 }
 
-/// How a pool of Ceph is reached.
+/// The connection settings of a Ceph pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CephPool {
     /// The addresses of the monitors, as `mon_host` has them.
@@ -173,7 +171,6 @@ pub struct HostCapabilities {
     pub engines: Vec<(EngineKind, Option<MissingPrerequisite>)>,
     /// Every store, with what the host lacks for it.
     pub stores: Vec<(StoreKind, Option<MissingPrerequisite>)>,
-    /// The result of the virtualization check.
     pub virtualization: Virtualization,
     /// The templates from which the host can create servers.
     pub templates: Vec<Template>,
@@ -230,9 +227,8 @@ named! {
 /// A failure, with a code for programs and a message for people.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The kind of failure.
     pub code: ProblemCode,
-    /// What happened and what helps: one line without control characters.
+    /// What happened and how to fix it: one line without control characters.
     pub detail: String,
 }
 

@@ -1,7 +1,7 @@
 //! Events that expire with the attacks of their chapter, although their kinds are otherwise kept.
 //!
-//! The state depends on them. So a fold cannot pass an erased one, and has to begin at a saved
-//! state after it.
+//! The state depends on these events. So a replay of the log cannot pass an erased one, and has to
+//! begin at a saved state after it.
 
 use super::{
     BlockReason, ComputeEvent, DenyReason, DenylistEvent, Event, Kind, MailEvent, ReleaseCause, Topic,
@@ -22,7 +22,7 @@ impl Kind {
             )
     }
 
-    /// Whether the cluster writes this kind again and again while all is well.
+    /// Whether the cluster writes this kind repeatedly during normal operation.
     pub const fn is_routine(self) -> bool {
         matches!(
             self,

@@ -11,12 +11,12 @@ named! {
     /// How the servers of a replication job are taken over when their host is silent.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum FailoverMode {
-        /// A person starts the takeover, which waits until the server's lease has ended.
+        /// A user starts the takeover, which waits until the server's lease has ended.
         #[default]
         Manual = "manual",
         /// The cluster starts the takeover.
         Automatic = "automatic",
-        /// The server runs without a lease, so a person has to force the takeover.
+        /// The server runs without a lease, so a user has to force the takeover.
         Forced = "forced",
     }
 }
@@ -26,8 +26,8 @@ named! {
 pub struct FailoverPolicy {
     /// Who starts a takeover.
     pub mode: FailoverMode,
-    /// The age of a recovery point, in seconds, above which a takeover needs a person; `None`: the
-    /// age follows from the job's cycle.
+    /// The age of a recovery point above which a takeover must be started manually; `None`: the
+    /// limit follows from the job's interval.
     pub max_age_seconds: Option<u32>,
 }
 
@@ -35,7 +35,6 @@ pub struct FailoverPolicy {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailoverSet {
     pub schedule: String,
-    /// The new settings.
     pub policy: FailoverPolicy,
 }
 
@@ -67,7 +66,7 @@ impl TaskDeadlineSet {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainSet {
     pub host: HostId,
-    /// Whether the host is emptied, and takes no new servers.
+    /// Whether the host is being emptied, and accepts no new servers.
     pub is_draining: bool,
     /// The seconds from this event until the servers move even if they have calls.
     pub deadline_seconds: u32,

@@ -1,24 +1,24 @@
-//! Faults of a host that answers, and still cannot serve its servers.
+//! Faults of a host that is reachable but cannot keep its servers in service.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Protocol};
 use crate::ids::HostId;
 
-/// What keeps a host that answers from serving servers.
+/// Why a reachable host cannot keep servers in service.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum HostFault {
-    /// It does not apply the log, or renews no leases, as when its disk hangs.
+    /// The host does not apply the log or renews no leases, for example because its disk hangs.
     Stalled,
-    /// Its bridge of the network with this name leads nowhere.
+    /// The bridge of the network with this name has no uplink.
     Uplink(String),
-    /// Its pool with this name is gone, or takes no writes.
+    /// The pool with this name is gone, or accepts no writes.
     Pool(String),
-    /// It lacks the hook of the network with this name, or a BGP session for its routes.
+    /// The host lacks the hook of the network with this name, or a BGP session for its routes.
     Route(String),
-    /// Its tunnel to this host carries nothing.
+    /// The tunnel to this other host carries no traffic.
     Tunnel(HostId),
-    /// One of its programs listens on a port that is to be forwarded.
+    /// A program on the host listens on a port that is to be forwarded.
     Port(Protocol, u16),
 }
 
@@ -27,7 +27,7 @@ pub enum HostFault {
 pub struct FaultObserved {
     pub host: HostId,
     pub fault: HostFault,
-    /// For how many seconds it has lasted already; `None`: it is over.
+    /// How long the fault has lasted so far; `None` if it is over.
     pub seconds: Option<u32>,
 }
 

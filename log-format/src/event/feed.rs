@@ -8,12 +8,12 @@ use super::{Actor, FeedEvent, Fields, RuleMode, SharedFile, Text};
 /// A feed was added or its subscription changed, or it is to be fetched at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedSubscribed {
-    /// Its name in this cluster.
+    /// The feed's name in this cluster.
     pub feed: Text,
     pub url: Text,
     /// How long each fetched file stays in force, in seconds.
     pub lasts_seconds: u64,
-    /// What happens to the addresses that it lists.
+    /// What happens to the addresses that the feed lists.
     pub mode: RuleMode,
     pub by: Actor,
 }
@@ -48,9 +48,9 @@ impl FeedUnsubscribed {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedRefreshed {
     pub feed: Text,
-    /// The shared file with its entries.
+    /// The shared file with the feed's entries.
     pub file: SharedFile,
-    /// Addresses and networks in that file.
+    /// The number of addresses and networks in the file.
     pub entries: u32,
     /// Lines of the feed that are not in the file: unreadable, too wide, or addresses that are
     /// never blocked.

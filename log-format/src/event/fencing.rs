@@ -1,4 +1,5 @@
-//! Fencing by the phones' network, and what the hosts find on a guest's path to it.
+//! Events about fencing through the phones' network, and about hosts' probes of a guest's path to
+//! that network.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +19,7 @@ named! {
     }
 }
 
-/// A network is fenced in another way.
+/// A network's fencing method has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkFenceSet {
     /// The network's name.
@@ -46,19 +47,17 @@ impl FenceKeySet {
 }
 
 named! {
-    /// The rules of a host that drop what its bridges forward.
+    /// The origin of firewall rules on a host that drop what its bridges forward.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum BridgeFilter {
-        /// Those of Docker.
         Docker = "docker",
-        /// Those of ufw.
         Ufw = "ufw",
-        /// Those of another program, or of the administrator.
+        /// Another program, or the administrator.
         Other = "other",
     }
 }
 
-/// What a host finds from a port like a guest's.
+/// What a host finds when it probes a network from a bridge port like a guest's.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct GuestPath {
     /// The MAC address with which the gateway answers; `None`: it does not.
@@ -74,7 +73,7 @@ pub struct GuestPath {
     pub peers: Vec<(HostId, bool)>,
 }
 
-/// A host has found something new on a guest's path.
+/// The result of a host's probe of a network has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PathProbed {
     pub host: HostId,
@@ -147,7 +146,7 @@ pub struct ServersAsked {
     pub host: HostId,
     /// The servers, at most [`FenceStageSet::MAX`].
     pub servers: Vec<ServerId>,
-    /// Whether they answer; `None`: the host no longer knows.
+    /// Whether the servers answer; `None` if the host no longer knows.
     pub answer: Option<bool>,
 }
 
@@ -159,12 +158,12 @@ impl ServersAsked {
     }
 }
 
-/// A person has started a server from its recovery point on a host that was alone.
+/// A user has started a server from its recovery point on a host that was cut off from the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerRanAlone {
     pub subject: Subject,
     pub host: HostId,
-    /// The server's epoch from now on. The one before it belongs to the data that is left behind.
+    /// The server's new epoch. The previous one belongs to the data that is left behind.
     pub epoch: Epoch,
 }
 

@@ -15,11 +15,10 @@ pub struct Field {
 /// A field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Value {
-    /// A number, an address, a time or a name of our own.
+    /// A trusted value: a number, an address, a time or a name that Palisade defines.
     Word(String),
     /// Untrusted text.
     Text(Text),
-    /// Several values.
     List(Vec<Self>),
 }
 

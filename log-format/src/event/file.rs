@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::seal::hex;
 
-/// SHA-256 of a file's bytes: its name.
+/// The SHA-256 of a file's content, which serves as the file's name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct FileDigest([u8; 32]);
 
@@ -15,7 +15,7 @@ pub struct FileDigest([u8; 32]);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SharedFile {
     pub digest: FileDigest,
-    /// Its length in bytes.
+    /// The length in bytes.
     pub size: u64,
 }
 
@@ -28,7 +28,6 @@ impl SharedFile {
 }
 
 impl FileDigest {
-    /// The digest with these bytes.
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }

@@ -1,4 +1,4 @@
-//! The inside of a server: what its guest is given, and who has entered it.
+//! Events about a guest's setup, and about users' access to the inside of a server.
 
 use std::net::IpAddr;
 
@@ -36,7 +36,7 @@ pub enum GuestAccess {
         /// The path inside the guest.
         path: String,
     },
-    /// Takes the whole server out as an archive: as it is now, or this snapshot of it.
+    /// Exports the whole server as an archive: its current state, or this snapshot.
     Export(Option<RecoveryPointId>),
     /// Types at the serial console of a virtual machine.
     Console,
@@ -63,7 +63,8 @@ impl GuestAccess {
     }
 }
 
-/// A user was let into a server. The access begins only after this event is committed.
+/// A user was granted access to the inside of a server. The access begins only after this event is
+/// committed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerEntered {
     pub subject: Subject,

@@ -9,7 +9,6 @@ use crate::ids::{HostId, JoinTokenId, OriginSequence};
 use crate::time::Timestamp;
 
 impl HostEvent {
-    /// The host that it is about.
     pub const fn host(&self) -> HostId {
         match self {
             Self::Enrolled(event) => event.host,
@@ -31,15 +30,14 @@ impl HostEvent {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostEnrolled {
     pub host: HostId,
-    /// The name that people see.
+    /// The display name.
     pub name: Text,
-    /// Its own addresses, which are never blocked.
+    /// The host's own addresses, which are never blocked.
     pub addresses: Vec<IpAddr>,
-    /// The address for its peers; `None`: as in each host's start-up configuration.
+    /// The address at which peers reach the host; `None`: as in each host's start-up configuration.
     pub peer: Option<SocketAddr>,
-    /// The role that it may take.
     pub role: HostRole,
-    /// The join token that it used; `None`: it is in the start-up configuration.
+    /// The join token that the host used; `None` if it is in the start-up configuration.
     pub token: Option<JoinTokenId>,
 }
 
@@ -66,13 +64,13 @@ pub enum HostRole {
     VoterCapable,
     /// A learner only: it captures, blocks and follows the log, and never votes.
     SensorOnly,
-    /// A voter that runs nothing, hands the leadership on, and has no key of the certificate
+    /// A voter that runs no servers, passes the leadership on, and has no key of the certificate
     /// authority.
     Witness,
 }
 
 impl HostRole {
-    /// The name that people see.
+    /// The display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::VoterCapable => "voter-capable",
@@ -98,7 +96,7 @@ impl HostActive {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostInactive {
     pub host: HostId,
-    /// When the leader last received a message from it.
+    /// When the leader last received a message from the host.
     pub last_heard: Timestamp,
 }
 
@@ -114,7 +112,6 @@ impl HostInactive {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRemoved {
     pub host: HostId,
-    /// Who removed it.
     pub by: Actor,
 }
 
@@ -130,7 +127,7 @@ impl HostRemoved {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostKeyAnnounced {
     pub host: HostId,
-    /// Its Ed25519 public key (RFC 8032).
+    /// The host's Ed25519 public key (RFC 8032).
     pub key: [u8; 32],
 }
 
@@ -161,12 +158,10 @@ impl HostVersionsReported {
     }
 }
 
-/// An address of a host, and the one that has taken its place.
+/// A host's old address, and the one that replaces it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressChange {
-    /// The address until now.
     pub old: IpAddr,
-    /// The address from now on.
     pub new: IpAddr,
 }
 
@@ -174,11 +169,11 @@ pub struct AddressChange {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRenumbered {
     pub host: HostId,
-    /// Its own addresses, which are never blocked.
+    /// The host's own addresses, which are never blocked.
     pub addresses: Vec<IpAddr>,
-    /// The address for its peers; `None`: as in each host's start-up configuration.
+    /// The address at which peers reach the host; `None`: as in each host's start-up configuration.
     pub peer: Option<SocketAddr>,
-    /// The addresses whose forwards go to another one.
+    /// The replaced addresses, whose forwards move to the new ones.
     pub changed: Vec<AddressChange>,
 }
 
@@ -216,9 +211,8 @@ impl HostReplaced {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostSwitched {
     pub host: HostId,
-    /// Watch: it blocks nothing, whatever the settings say.
+    /// With `Watch`, the host blocks nothing, whatever the settings say.
     pub mode: EnforcementMode,
-    /// Who did it.
     pub by: Actor,
     pub note: Text,
 }
@@ -238,9 +232,8 @@ impl HostSwitched {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostModeSet {
     pub host: HostId,
-    /// Watch: it records attacks and blocks nothing, whatever the settings say.
+    /// With `Watch`, the host records attacks and blocks nothing, whatever the settings say.
     pub mode: EnforcementMode,
-    /// Who did it.
     pub by: Actor,
     pub note: Text,
 }
@@ -255,8 +248,8 @@ impl HostModeSet {
     }
 }
 
-/// A host's spool was full and dropped observations that no leader had taken. The host numbers
-/// them.
+/// A host's spool, which queues observations while there is no leader, was full and has dropped
+/// some. The host numbers its observations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpoolDropped {
     pub host: HostId,
@@ -287,7 +280,6 @@ pub struct ProtectionTested {
     pub tester: HostId,
     /// The protected system.
     pub system: SocketAddr,
-    /// How the test ended.
     pub outcome: TestOutcome,
     /// Details for the administrator; may be empty.
     pub detail: Text,
@@ -318,7 +310,6 @@ pub enum TestOutcome {
 }
 
 impl TestOutcome {
-    /// Every outcome.
     pub const ALL: [Self; 4] = [Self::Passed, Self::Unanswered, Self::Unprotected, Self::SilentAfterwards];
 
     /// The name in API, console and command line.

@@ -1,5 +1,5 @@
-//! Who may reach which port of a server. SIP, RTP, ICMP, answers and what a certificate needs pass
-//! whatever these rules say.
+//! The inbound port rules of a server. SIP, RTP, ICMP, replies and the traffic needed for
+//! certificates always pass.
 
 use std::fmt::{self, Display, Formatter};
 use std::net::IpAddr;
@@ -23,7 +23,7 @@ pub enum OpenTo {
 }
 
 impl OpenTo {
-    /// Whether it includes every address of `other`, at any time.
+    /// Whether these sources always include every address of `other`.
     pub fn covers(self, other: Self) -> bool {
         match (self, other) {
             (Self::Everybody, _) | (Self::Phones, Self::Phones) => true,
@@ -68,9 +68,10 @@ impl FromStr for OpenTo {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PortRule {
     pub protocol: Protocol,
-    /// The ports at the server. For a forward, those that it leads to.
+    /// The ports at the server. For a forward, its target ports.
     pub ports: PortRange,
-    /// The sources, sorted; empty: the ports are closed. [`OpenTo::Everybody`] stands alone.
+    /// The sources, sorted; empty if the ports are closed. [`OpenTo::Everybody`] is never combined
+    /// with others.
     pub from: Vec<OpenTo>,
 }
 
@@ -127,7 +128,7 @@ impl InboundPorts {
     /// Whether these rules may refuse a packet that the `former` ones admit.
     pub fn is_narrower_than(&self, former: &Self) -> bool {
         let rules = self.rules.iter().chain(&former.rules);
-        // What a port is open to changes only where a rule begins, and behind its end.
+        // A port's sources change only at the start of a rule and just after its end.
         let edges = rules.flat_map(|rule| [rule.ports.first, rule.ports.last.saturating_add(1)]);
         let loses_source = |protocol: Protocol, port: u16| {
             let kept = self.open_to(protocol, port);

@@ -10,7 +10,7 @@ use super::{Actor, Fields};
 /// The known sources that one sensor sees; at most [`KnownSourcesSeen::MAX_PAIRS`] pairs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownSourcesSeen {
-    /// Each replaces the last report of its source and system.
+    /// Each pair replaces the last report of the same source and system.
     pub pairs: Vec<KnownSource>,
 }
 
@@ -27,7 +27,8 @@ impl KnownSourcesSeen {
     }
 }
 
-/// What one source has at one telephone system. Without accounts and trunk, it is not known there.
+/// The accounts and trunk of one source at one telephone system. With neither, the source is
+/// unknown there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct KnownSource {
     /// The address of the phones, the proxy or the trunk.
@@ -45,7 +46,7 @@ pub struct KnownSource {
 impl KnownSource {
     /// The highest count of accounts: it means this many or more.
     pub const MAX_ACCOUNTS: u8 = 8;
-    /// How long a report counts. Sensors repeat it every 12 hours, so one repeat may be lost.
+    /// How long a report is valid. Sensors repeat it every 12 hours, so one repeat may be lost.
     pub const LASTS: Duration = Duration::from_secs(25 * 3_600);
 }
 
@@ -65,9 +66,9 @@ pub struct PhonesSpared {
 /// A phone of a known source. With whole IPv6 addresses the longest list would not fit an event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SparedPhone {
-    /// The last 64 bits of its IPv6 address; 0 for IPv4.
+    /// The last 64 bits of the phone's IPv6 address; 0 for IPv4.
     pub interface: u64,
-    /// The port from which it works.
+    /// The phone's source port.
     pub port: u16,
 }
 
@@ -114,7 +115,7 @@ impl PhonesSpared {
     }
 }
 
-/// The bits of an IPv6 address behind its /64.
+/// The mask of an IPv6 address's bits after its /64.
 const INTERFACE_BITS: u128 = u64::MAX as u128;
 
 /// An administrator made an address an unknown source at all telephone systems.
@@ -122,7 +123,6 @@ const INTERFACE_BITS: u128 = u64::MAX as u128;
 pub struct KnownSourceRemoved {
     /// The address, canonical (no IPv4-mapped IPv6).
     pub source: IpAddr,
-    /// Who removed it.
     pub by: Actor,
 }
 

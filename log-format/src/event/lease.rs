@@ -1,5 +1,5 @@
-//! Events about leases: the time for which a host may keep a server on the network without hearing
-//! a majority. Other hosts learn from them how long a takeover has to wait.
+//! Events about leases: the time for which a host may keep a server on the network without contact
+//! to a majority. Other hosts learn from them how long a takeover has to wait.
 
 use serde::{Deserialize, Serialize};
 

@@ -10,7 +10,7 @@ use crate::time::Timestamp;
 pub struct LicenseTerms {
     /// Eight hexadecimal digits in capitals. A renewed licence keeps its key.
     pub key: String,
-    /// The Ed25519 public key that signed the file.
+    /// The Ed25519 public key of the file's signer.
     pub authority: [u8; 32],
     /// The licensee.
     pub customer: String,
@@ -18,7 +18,7 @@ pub struct LicenseTerms {
     pub host_limit: u32,
     /// When the file was signed.
     pub issued_at: Timestamp,
-    /// From when it can be applied; `None`: at once.
+    /// The earliest time at which the licence can be applied; `None` means at once.
     pub not_before: Option<Timestamp>,
     pub expires_at: Timestamp,
 }
@@ -26,11 +26,11 @@ pub struct LicenseTerms {
 /// The cluster has a licence, or another one than before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LicenseApplied {
-    /// What the file says, for readers of the log. Hosts believe only the file.
+    /// The file's content, for readers of the log. Hosts trust only the signed file.
     pub terms: LicenseTerms,
     /// The signed file.
     pub file: String,
-    /// Whether it replaced a newer file.
+    /// Whether the file replaced a newer one.
     pub forced: bool,
     pub by: Actor,
 }
@@ -56,7 +56,7 @@ impl LicenseApplied {
 /// The cluster has no licence any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LicenseRemoved {
-    /// The key of the licence until now.
+    /// The key of the removed licence.
     pub key: String,
     pub by: Actor,
 }

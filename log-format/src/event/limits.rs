@@ -8,8 +8,7 @@ use super::named::named;
 use super::{Fields, Mac, PoolRef, ServerOption};
 use crate::ids::HostId;
 
-/// The most processes and threads of a container that has no limit of its own. Asterisk takes two
-/// threads for a call.
+/// The default limit on a container's processes and threads. Asterisk needs two threads for a call.
 pub const DEFAULT_PROCESSES: u32 = 4_096;
 
 /// The bytes of swap that a server may use; `None`: half as much as its memory.
@@ -26,7 +25,7 @@ impl Display for Swap {
 }
 
 impl ServerOption {
-    /// The most processes and threads of a container with these options.
+    /// The limit on the processes and threads of a container with these options.
     pub fn process_limit(options: &[Self]) -> u32 {
         Self::processes(options).copied().unwrap_or(DEFAULT_PROCESSES)
     }
@@ -89,7 +88,7 @@ pub struct PoolRoom {
     pub free_bytes: u64,
 }
 
-/// What a host can give to servers, and the MAC addresses that none of them may have.
+/// A host's resources for servers, and the MAC addresses that servers must not use.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Capacity {
     /// The host's memory, in bytes.
@@ -148,7 +147,7 @@ impl PoolJudged {
     }
 }
 
-/// The servers of a host may have another share of its memory.
+/// The limit on overbooking a host's memory has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OverbookingSet {
     /// The memory of all servers of a host, in percent of the host's own.

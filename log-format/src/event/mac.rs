@@ -18,7 +18,7 @@ pub struct Mac(pub [u8; 6]);
 pub struct NoMac(Text);
 
 impl Mac {
-    /// Why no NIC may have this address; `None`: it may.
+    /// Why a NIC must not have this address; `None` if it is valid.
     pub const fn validation_error(self) -> Option<&'static str> {
         match self.0 {
             [0, 0, 0, 0, 0, 0] => Some("is all zeros"),
@@ -30,7 +30,7 @@ impl Mac {
     }
 }
 
-/// Reads pairs of digits between colons or hyphens, fours between dots, or twelve digits.
+/// Parses `aa:bb:cc:dd:ee:ff`, the same with hyphens, `aabb.ccdd.eeff`, or twelve digits.
 impl FromStr for Mac {
     type Err = NoMac;
 

@@ -13,7 +13,6 @@ named! {
         Tls = "tls",
         /// TLS after the greeting, usually on port 587. A server that offers none gets no mail.
         Starttls = "starttls",
-        /// No encryption.
         None = "none",
     }
 }
@@ -23,9 +22,7 @@ named! {
 pub struct MailServer {
     /// The mail server's host name or IP address.
     pub host: String,
-    /// The mail server's TCP port.
     pub port: u16,
-    /// How the connection is encrypted.
     pub encryption: Encryption,
     /// The SMTP user name; empty if the server needs no authentication.
     pub user: String,
@@ -101,7 +98,8 @@ impl MailServerSet {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { after, before } = self;
-        // Exports of the audit log hold the fields of schema 1 as they were.
+        // List the fields of schema 2 only where needed, so that exports of older records do not
+        // change.
         let needs_schema_2 = |server: &MailServer| !server.ehlo_name.is_empty() || server.oauth.is_some();
         let is_newer = after.iter().chain(before).any(needs_schema_2);
         let list = |server: &Option<MailServer>, out: &mut Fields| {
@@ -241,7 +239,6 @@ impl MailChosen {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertMailsChosen {
     pub user: Person,
-    /// Whether the user wants them.
     pub is_wanted: bool,
 }
 

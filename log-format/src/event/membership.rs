@@ -9,15 +9,13 @@ use crate::time::Timestamp;
 /// A join token admits one host until it expires.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinTokenIssued {
-    /// The token's public name.
+    /// The token's public id.
     pub token: JoinTokenId,
-    /// Proves the secret without revealing it; a host cannot join with this alone.
+    /// Verifies the secret without revealing it. A host cannot join with this alone.
     pub verifier: [u8; 32],
     /// The role that the host may take.
     pub role: HostRole,
-    /// When the token is void.
     pub expires: Timestamp,
-    /// Who issued it.
     pub by: Actor,
 }
 
@@ -31,11 +29,10 @@ impl JoinTokenIssued {
     }
 }
 
-/// A token is void.
+/// A join token was revoked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinTokenRevoked {
     pub token: JoinTokenId,
-    /// Who revoked it.
     pub by: Actor,
 }
 
@@ -47,12 +44,11 @@ impl JoinTokenRevoked {
     }
 }
 
-/// Certificates of this authority are trusted from now on.
+/// Certificates of this certificate authority (CA) are trusted from now on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthorityAdded {
-    /// The authority's certificate, DER.
+    /// The CA's certificate, as DER.
     pub certificate: Vec<u8>,
-    /// Who added it.
     pub by: Actor,
 }
 
@@ -64,12 +60,11 @@ impl AuthorityAdded {
     }
 }
 
-/// Certificates of this authority are no longer trusted.
+/// Certificates of this certificate authority (CA) are no longer trusted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthorityRetired {
-    /// SHA-256 of the authority's public key (its SubjectPublicKeyInfo, DER).
+    /// SHA-256 of the CA's public key (its SubjectPublicKeyInfo, DER).
     pub key_hash: [u8; 32],
-    /// Who retired it.
     pub by: Actor,
 }
 
@@ -91,7 +86,6 @@ pub struct ClusterForced {
     pub members: Vec<HostId>,
     /// The last entry that was kept.
     pub last: LogIndex,
-    /// Who ordered it.
     pub by: Actor,
 }
 
@@ -114,7 +108,6 @@ pub struct TailLossAccepted {
     pub last: LogIndex,
     /// Bytes that were cut off.
     pub bytes: u64,
-    /// Who ordered it.
     pub by: Actor,
 }
 

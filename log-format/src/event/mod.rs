@@ -147,7 +147,7 @@ use fields::Fields;
 pub enum Class {
     /// Actions of administrators; kept for ever.
     Audit,
-    /// Hosts, tasks, chapters and the lists of people; kept for ever.
+    /// Hosts, tasks, chapters and manually maintained lists; kept for ever.
     Control,
     /// Attack data, and [what expires](Event::expires) with it; erased after three months, so salted.
     Attack,

@@ -20,7 +20,7 @@ macro_rules! named {
                 match self { $( Self::$variant => $name, )+ }
             }
 
-            /// Reads [`Self::name`].
+            /// The inverse of [`Self::name`].
             pub fn from_name(name: &str) -> Option<Self> {
                 match name { $( $name => Some(Self::$variant), )+ _ => None }
             }

@@ -64,20 +64,20 @@ server_options! {
     Cpus(Cpus) = cpus, level 7;
     /// The guest's time zone, such as `Europe/Berlin`.
     TimeZone(String) = time_zone, level 8;
-    /// The most bytes that a container's files may take; 0: as many as its pool can spare. For
-    /// a virtual machine, the size of its disk; 0: that of its image.
+    /// The size limit of a container's files; 0: as much as its pool can spare. For a virtual
+    /// machine, the size of its disk; 0: that of its image.
     Disk(u64) = disk_bytes, level 9;
-    /// The most processes and threads of a container; 0: the default.
+    /// The limit on a container's processes and threads; 0: the default.
     Processes(u32) = processes, level 9;
     /// The swap that the server may use.
     Swap(Swap) = swap_bytes, level 9;
-    /// The most megabytes a second that the server reads, and that it writes; 0: no limit.
+    /// The limit in MB/s on the server's reads, and separately on its writes; 0: no limit.
     Io(u32) = io_mbps, level 9;
-    /// The most megabits a second that each NIC sends, and that it receives; 0: no limit.
+    /// The limit in Mbit/s for each NIC, in each direction; 0: no limit.
     Bandwidth(u32) = bandwidth_mbps, level 9;
     /// What happens to packets that the server sends with a foreign address.
     AddressFilter(AddressFilter) = address_filter, level 9;
-    /// The further addresses with which the server may send.
+    /// Additional source addresses that the server may use.
     AllowedAddresses(AllowedAddresses) = allowed_addresses, level 9;
     /// How the server's host checks that it serves.
     Check(HealthCheckSetting) = check, level 10;
@@ -89,7 +89,7 @@ server_options! {
     Uefi(bool) = uefi, level 13;
     /// The name or the path of the ISO in the drive of a virtual machine; empty: it has none.
     Iso(String) = iso, level 14;
-    /// Whether the server may begin SIP with others than its own phones.
+    /// Whether the server may send SIP requests to others than its own phones, such as carriers.
     Trunks(Trunks) = trunks, level 16;
     /// How often the server is copied to another host.
     CopyEvery(ReplicationInterval) = copy_every, level 16;
@@ -97,9 +97,9 @@ server_options! {
     Failover(OwnFailover) = failover, level 16;
     /// Where the server is backed up.
     Backup(BackupTarget) = backup, level 16;
-    /// The servers with which it shares no host.
+    /// The servers that must not run on the same host as this one.
     ApartFrom(OtherServers) = apart_from, level 16;
-    /// The servers with which it shares a host.
+    /// The servers that must run on the same host as this one.
     TogetherWith(OtherServers) = together_with, level 16;
     /// The processor that a virtual machine sees.
     CpuModel(CpuModel) = cpu_model, level 16;
@@ -107,26 +107,26 @@ server_options! {
     Reachability(Reachability) = reachability, level 17;
     /// Whether the server's calls to foreign and premium numbers are stopped.
     HomeOnly(bool) = home_only, level 17;
-    /// The country in which its calls are at home.
+    /// The country in which the server's calls are domestic.
     HomeCountry(HomeCountry) = home_country, level 17;
-    /// The countries that it may always call.
+    /// The countries that the server may always call.
     AlwaysCall(AlwaysCalled) = always_call, level 17;
     /// Who may reach which of the server's ports.
     Ports(InboundPorts) = ports, level 18;
-    /// What it puts before the numbers that it sends to its carriers.
+    /// The prefixes that the server puts before the numbers that it sends to its carriers.
     TrunkPrefixes(TrunkPrefixes) = trunk_prefixes, level 18;
-    /// The destinations that a burst of calls has closed to it.
+    /// The destinations that are barred for the server after a burst of calls.
     TollStop(TollStop) = toll_stop, level 18;
 }
 
 impl ServerOption {
-    /// Whether it says which numbers the server may call.
+    /// Whether the option restricts the numbers that the server may call.
     pub const fn is_about_toll_fraud(&self) -> bool {
         matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
             || matches!(self, Self::TrunkPrefixes(_) | Self::TollStop(_))
     }
 
-    /// Whether it says how the server is copied, taken over or placed.
+    /// Whether the option concerns the server's replication, backups, failover or placement.
     pub const fn is_about_safety(&self) -> bool {
         matches!(
             self,
@@ -140,7 +140,7 @@ impl ServerOption {
 }
 
 impl ServerSpec {
-    /// Sets an option in place of its former value.
+    /// Sets an option, replacing its former value.
     pub fn set(&mut self, option: ServerOption) {
         self.options.retain(|other| other.name() != option.name());
         if !option.is_default() {
@@ -154,37 +154,37 @@ impl ServerSpec {
         ServerOption::priority(&self.options).copied().unwrap_or_default()
     }
 
-    /// Whether the server may begin SIP with others than its own phones.
+    /// Whether the server may send SIP requests to others than its own phones, such as carriers.
     pub fn trunks(&self) -> Trunks {
         ServerOption::trunks(&self.options).copied().unwrap_or_default()
     }
 
-    /// Whether its calls to foreign and premium numbers are stopped.
+    /// Whether the server's calls to foreign and premium numbers are stopped.
     pub fn is_home_only(&self) -> bool {
         ServerOption::home_only(&self.options).is_some()
     }
 
-    /// The destinations that a burst of calls has closed to it.
+    /// The destinations that are barred for the server after a burst of calls.
     pub fn toll_stop(&self) -> Option<&TollStop> {
         ServerOption::toll_stop(&self.options)
     }
 
-    /// Whether any of its calls are stopped for their destination.
+    /// Whether any of the server's calls are stopped because of their destination.
     pub fn stops_toll_fraud(&self) -> bool {
         self.is_home_only() || self.toll_stop().is_some()
     }
 
-    /// The prefixes that were set for its trunks.
+    /// The dialling prefixes that a user has set for the server's trunks.
     pub fn trunk_prefixes(&self) -> &[String] {
         ServerOption::trunk_prefixes(&self.options).map_or(&[], |prefixes| &prefixes.0)
     }
 
-    /// The country that was set as its home.
+    /// The home country that a user has set for the server.
     pub fn home_country(&self) -> Option<Country> {
         ServerOption::home_country(&self.options)?.0
     }
 
-    /// The countries that it may always call, without those of its customer.
+    /// The countries that the server may always call, not counting its customer's.
     pub fn always_call(&self) -> &[Country] {
         ServerOption::always_call(&self.options).map_or(&[], |countries| &countries.0)
     }
@@ -204,17 +204,17 @@ impl ServerSpec {
         ServerOption::backup(&self.options).unwrap_or(&BackupTarget::Default)
     }
 
-    /// The servers that it names as those to stay apart from.
+    /// The servers that must not run on the same host as this one.
     pub fn apart_from(&self) -> &[ServerId] {
         ServerOption::apart_from(&self.options).map_or(&[], |others| &others.0)
     }
 
-    /// The servers that it names as those to stay together with.
+    /// The servers that must run on the same host as this one.
     pub fn together_with(&self) -> &[ServerId] {
         ServerOption::together_with(&self.options).map_or(&[], |others| &others.0)
     }
 
-    /// The options that the engine service applies. The host keeps the others to itself.
+    /// The options that the engine service applies. The others are not passed to it.
     pub fn engine_options(&self) -> impl Iterator<Item = &ServerOption> {
         let is_of_host = |option: &ServerOption| {
             matches!(option, ServerOption::Check(_) | ServerOption::RestartWhenSilent(_) | ServerOption::Priority(_))

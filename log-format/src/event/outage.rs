@@ -8,36 +8,35 @@ use crate::ids::{HostId, TaskId};
 use crate::time::Timestamp;
 
 named! {
-    /// What began an outage.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum OutageCause {
-        /// Its host was off, or was not heard.
+        /// The server's host was off or unreachable.
         HostDown = "host_down",
-        /// Its pool took no writes, so it was taken over.
+        /// The server's pool accepted no writes, so the server was taken over.
         PoolFailed = "pool_failed",
-        /// It ran, and was off the network.
+        /// The server ran, but was off the network.
         Network = "network",
-        /// It ended by itself, or could not be started.
+        /// The server stopped by itself, or could not be started.
         Crash = "crash",
-        /// It ran, and did not answer.
+        /// The server ran, but did not answer.
         Silent = "silent",
-        /// Its cluster was lost, and a site took it over.
+        /// The server's cluster was lost, and a site took the server over.
         SiteTakeover = "site_takeover",
-        /// It moved to another host or pool.
+        /// The server moved to another host or pool.
         Move = "move",
-        /// A person had it taken over while its host worked.
+        /// A user ordered a takeover while the server's host worked.
         Takeover = "takeover",
-        /// It was restarted, also from inside.
+        /// The server was restarted, possibly from inside.
         Restart = "restart",
-        /// It got older data.
+        /// The server was rolled back to older data.
         Rollback = "rollback",
-        /// It was switched off, or its customer was suspended.
+        /// The server was switched off, or its customer was suspended.
         Stopped = "stopped",
     }
 }
 
 impl OutageCause {
-    /// Whether a person has asked for it.
+    /// Whether a user has requested what caused the outage.
     pub const fn is_planned(self) -> bool {
         matches!(self, Self::Move | Self::Takeover | Self::Restart | Self::Rollback | Self::Stopped)
     }
@@ -64,16 +63,16 @@ impl OutageCause {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOutage {
     pub subject: Subject,
-    /// Its host at the beginning.
+    /// The server's host when the outage began.
     pub host: HostId,
     pub cause: OutageCause,
-    /// False: no host saw the server in this time, and it may have served.
+    /// If false, no host observed the server in this time, and it may have been in service.
     pub is_observed: bool,
     pub from: Timestamp,
     /// The last task that has stopped the server during the outage, or has taken it over.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
-    /// The time of the data with which the server went on. Its writes between then and `from` are
+    /// The time of the data with which the server continued. Its writes between then and `from` are
     /// lost.
     pub lost_since: Option<Timestamp>,
 }
@@ -84,7 +83,7 @@ pub struct OutageEnded {
     pub outage: ServerOutage,
     /// When the server answered again.
     pub until: Timestamp,
-    /// The calls that were in progress at its beginning; `None`: not known.
+    /// The calls that were in progress when the outage began; `None` if unknown.
     pub calls_cut: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! The events that take mails and webhook messages through the outbox.
+//! Events that record the progress of mails and webhook messages through the outbox.
 //!
 //! A message refers to the event that caused it and holds no copy, so that attack data can still be
 //! erased.
@@ -60,7 +60,6 @@ pub enum Topic {
     },
     /// The copy of a server failed.
     ReplicationFailed {
-        /// The name of the server.
         server: Text,
         /// The host or backup dataset to which the server is copied.
         target: Text,
@@ -69,7 +68,6 @@ pub enum Topic {
     },
     /// The copy of a server succeeded again after a failure.
     ReplicationRecovered {
-        /// The name of the server.
         server: Text,
         /// The host or backup dataset to which the server is copied.
         target: Text,
@@ -156,7 +154,7 @@ named! {
 }
 
 impl Topic {
-    /// Whether it may hold the address of an attacker.
+    /// Whether the topic may contain the address of an attacker.
     pub const fn names_an_attacker(&self) -> bool {
         matches!(self, Self::Attack { .. } | Self::CustomerAttack { .. })
     }
@@ -199,9 +197,7 @@ pub enum Addressees {
 /// Messages were added to the outbox: one for each topic and addressee, numbered in this order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessagesQueued {
-    /// What the messages are about.
     pub topics: Vec<Topic>,
-    /// Where the messages are sent.
     pub to: Addressees,
 }
 
@@ -292,7 +288,7 @@ impl MessageFailed {
     }
 }
 
-/// An attempt failed, and the server wants no other for some time.
+/// An attempt failed, and the receiving server has asked for a pause before the next one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageDeferred {
     pub attempt: Attempt,

@@ -15,7 +15,8 @@ named! {
     /// What happens to a packet that a server sends with an address that is not its own.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
     pub enum AddressFilter {
-        /// The packet passes, and is reported. Servers that are older than the filter have this.
+        /// The packet passes, and is reported. Servers created before the filter existed have this
+        /// mode.
         #[default]
         Observe = "observe",
         /// The packet is dropped, and reported.
@@ -32,13 +33,14 @@ impl Display for AddressFilter {
 }
 
 named! {
-    /// Whether a server may begin SIP with others than its own phones.
+    /// Whether a server may send SIP requests to others than its own phones, such as carriers.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
     pub enum Trunks {
-        /// It may register at carriers, and call anybody.
+        /// The server may register at carriers, and call any number.
         #[default]
         On = "on",
-        /// Its filter drops such requests, so that a copy takes no call of its original.
+        /// The server's filter drops such requests, so that a copy does not take its original's
+        /// calls.
         Off = "off",
     }
 }
@@ -140,7 +142,7 @@ impl Filtered {
         }
     }
 
-    /// Whether a server's filter drops it even while it only observes.
+    /// Whether a server's filter drops this kind even in the mode `Observe`.
     pub const fn is_always_dropped(self) -> bool {
         matches!(self, Self::PeerPort(_)) || self.is_of_guard()
     }
@@ -189,9 +191,7 @@ impl PacketsFiltered {
 /// The addresses from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressSpan {
-    /// The lowest address.
     pub first: IpAddr,
-    /// The highest address.
     pub last: IpAddr,
 }
 
@@ -206,7 +206,7 @@ impl Display for AddressSpan {
 pub struct NetworkPolicy {
     /// The VLAN of the network's ports on their bridge. It never changes.
     pub vlan: Option<u16>,
-    /// The addresses that the cluster gives to servers; `None`: all of the network.
+    /// The addresses that the cluster assigns to servers; `None`: all of the network.
     pub give: Option<AddressSpan>,
     /// The other customers whose servers may reach the network, sorted.
     pub open_to: Vec<String>,
@@ -219,7 +219,6 @@ pub struct NetworkPolicy {
 pub struct NetworkPolicySet {
     /// The network's name.
     pub name: String,
-    /// The policy from now on.
     pub policy: NetworkPolicy,
 }
 

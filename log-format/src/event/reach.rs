@@ -11,7 +11,7 @@ use thiserror::Error;
 use super::Fields;
 use crate::ids::HostId;
 
-/// Where a [`ReachRule`] leads.
+/// The destination of a [`ReachRule`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OpenTarget {
     /// All addresses of the cluster's hosts.
@@ -33,7 +33,8 @@ pub enum OpenPorts {
     One(u16),
 }
 
-/// Something that is closed to servers unless their network opens it.
+/// An exception that lets a network's servers reach a destination which is otherwise closed to
+/// them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Opening")]
 pub struct ReachRule {
@@ -51,7 +52,8 @@ impl ReachRule {
         Self { target: OpenTarget::Range(address.into()), ports }
     }
 
-    /// Whether it can lead to a host. A range for an office's phones must not open the hosts there.
+    /// Whether the rule can open a host. A range for an office's phones must not open the hosts in
+    /// it.
     pub fn leads_to_hosts(self) -> bool {
         match self.target {
             OpenTarget::Hosts => true,
@@ -60,12 +62,13 @@ impl ReachRule {
         }
     }
 
-    /// Whether it can lead to a machine that is no host.
+    /// Whether the rule can open a machine that is not a host.
     pub fn leads_to_others(self) -> bool {
         self.target != OpenTarget::Hosts
     }
 
-    /// Whether it passes all packets for this port, provided that it leads to such a machine.
+    /// Whether the rule passes all packets for this address and port, provided that it applies to
+    /// that kind of machine.
     pub fn covers(self, address: IpAddr, port: u16) -> bool {
         let has_address = match self.target {
             OpenTarget::Hosts | OpenTarget::Private => true,
@@ -131,12 +134,12 @@ impl FromStr for ReachRule {
     }
 }
 
-/// The servers of a network may reach other parts of the hosts and of private networks.
+/// The rules have changed for what a network's servers may reach on hosts and in private networks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkReachSet {
     /// The network's name.
     pub name: String,
-    /// All that is open from now on, sorted.
+    /// All rules from now on, sorted.
     pub reaches: Vec<ReachRule>,
 }
 
@@ -153,7 +156,7 @@ pub struct PublicAddressesFound {
     pub host: HostId,
     /// The addresses, sorted.
     pub addresses: Vec<IpAddr>,
-    /// Whether it is closed to guests. After an upgrade it first opens the services that are in use.
+    /// Whether the host is closed to guests. After an upgrade it first opens the services in use.
     pub is_guarded: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What leads phones to a server beside its addresses: its forwards and certificate names.
+//! How phones reach a server besides its addresses: its port forwards and certificate names.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -27,9 +27,9 @@ impl fmt::Display for OutsideAddress {
 /// The forwards of one server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Forwards {
-    /// Their address and ports.
+    /// The outside address and its ports.
     pub outside: OutsideAddress,
-    /// The host whose own address that is; `None`: it follows its servers.
+    /// The host that owns the outside address; `None` if the address moves with its servers.
     pub host: Option<HostId>,
 }
 
@@ -50,7 +50,7 @@ impl Reachability {
     /// The most names of one server.
     pub const MAX_NAMES: usize = 20;
 
-    /// Whether it has neither a forward nor a name.
+    /// Whether there is neither a forward nor a name.
     pub const fn is_empty(&self) -> bool {
         self.forwards.is_none() && self.names.is_empty()
     }

@@ -52,7 +52,7 @@ impl RepositoryRemovalSet {
 /// One of the equal shares into which a repository's data is divided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DataShare {
-    /// Which share it is, from 1.
+    /// The share's number, from 1.
     pub number: u8,
     /// How many shares there are.
     pub of: u8,
@@ -74,7 +74,6 @@ impl std::fmt::Display for DataShare {
 pub struct RepositoryCheckBegun {
     /// The dataset's name.
     pub dataset: String,
-    /// What is read.
     pub share: DataShare,
 }
 
@@ -90,9 +89,9 @@ impl RepositoryCheckBegun {
 pub enum Integrity {
     /// Nothing is wrong.
     Whole,
-    /// Backups lack data. The index is right, so new backups store that data again.
+    /// Backups lack data. The index is correct, so new backups store that data again.
     LacksData(Problem),
-    /// Damaged files are still in use, and can spoil new backups.
+    /// Damaged files are still in use, and can corrupt new backups.
     Damaged(Problem),
 }
 
@@ -120,9 +119,9 @@ impl Integrity {
 pub struct RepositoryExamined {
     /// The dataset's name.
     pub dataset: String,
-    /// Whether its server has refused a removal.
+    /// Whether the repository's server has refused a removal.
     pub refuses_removal: bool,
-    /// The result of its check, if it had one.
+    /// The result of the repository's check, if the task made one.
     pub integrity: Option<Integrity>,
 }
 
@@ -160,7 +159,6 @@ pub struct StateRestored {
     pub previous: ClusterId,
     /// When the state was backed up.
     pub saved_at: Timestamp,
-    /// Who restored it.
     pub by: Actor,
 }
 
@@ -175,15 +173,16 @@ impl StateRestored {
 /// Stands for any host of a lost cluster in the events of a recovered one, which reuses their ids.
 pub const LOST_HOST: HostId = HostId::new(0);
 
-/// A part of an entry of a lost cluster's audit log. The parts in one entry make up that entry,
-/// whose events are read as a record and never folded.
+/// A part of a log entry from a lost cluster's audit log. The parts in one entry together form that
+/// entry, whose events are only read as a record and never applied.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordCarried {
     /// Counts the parts of the entry, from 0.
     pub part: u32,
-    /// The name of the host that took the request.
+    /// The name of the host that received the request.
     pub host_name: String,
-    /// Whether it is about the customers that came with the state, and no earlier ones of their names.
+    /// Whether the record is about the customers that came with the restored state, and not about
+    /// earlier ones with the same names.
     pub is_of_present_customers: bool,
     /// This part of the entry's envelope.
     pub bytes: Vec<u8>,

@@ -6,7 +6,7 @@ use super::Fields;
 use super::named::named;
 
 named! {
-    /// One thing that a role allows. The log stores its name, so new variants can stand anywhere.
+    /// One thing that a role allows. The log stores its name, so new variants can go anywhere.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Privilege {
         /// See attacks, blocks, lists, feeds and firewall settings.
@@ -25,7 +25,7 @@ named! {
         HostOperate = "host.operate",
         /// Exclude a host from protection.
         HostEdit = "host.edit",
-        /// Add and remove hosts and authorities. A host that votes has every right.
+        /// Add and remove hosts and certificate authorities. A host that votes has every right.
         HostMembers = "host.members",
         /// See servers, their networks, tasks and recovery points.
         ServerRead = "vps.read",
@@ -71,12 +71,12 @@ named! {
 pub struct Role {
     /// Unique in the cluster.
     pub name: String,
-    /// The customer that owns it; a role of `system` can be given for every customer.
+    /// The customer that owns the role. A role of `system` can be assigned for every customer.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Names of [`Privilege`]s, sorted.
     pub privileges: Vec<String>,
-    /// Whether its users must set up a second factor before they do anything else.
+    /// Whether the role's users must set up a second factor before they do anything else.
     pub needs_second_factor: bool,
 }
 
@@ -95,7 +95,7 @@ impl Role {
 pub struct RoleDefined {
     /// The role from now on.
     pub role: Role,
-    /// The role until now; `None`: it is new.
+    /// The previous role; `None` if the role is new.
     pub before: Option<Role>,
 }
 
@@ -113,7 +113,6 @@ impl RoleDefined {
 /// A custom role was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleRemoved {
-    /// The role until now.
     pub role: Role,
 }
 

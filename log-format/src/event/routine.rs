@@ -1,7 +1,8 @@
-//! Routine copies: those of the jobs that follow the defaults, as long as nothing goes wrong.
+//! Routine copies: the replication by jobs that follow the defaults. It needs no tasks as long as
+//! nothing goes wrong.
 //!
 //! A large cluster makes millions, so these events hold little but the ids of many servers, which
-//! compress well. Ids of runs and snapshots follow from them; FORMAT.md says how.
+//! compress well. Ids of runs and snapshots are derived from them; FORMAT.md says how.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +13,7 @@ use crate::time::Timestamp;
 /// The jobs that follow the defaults each begin a run, with those of these servers that they copy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundClaimed {
-    /// What the ids of the runs are derived from.
+    /// The value from which the ids of the runs are derived.
     pub round: RunId,
     /// The time on the leader's clock.
     pub at: Timestamp,
@@ -56,7 +57,7 @@ pub struct RoutinesAdvanced {
     pub copied: Vec<ServerId>,
     /// The bytes that were sent for each server in `copied`.
     pub bytes: Vec<u32>,
-    /// The routine copies of these servers are given up. Their runs copy them with tasks.
+    /// The routine copies of these servers are abandoned. Their runs copy them with tasks instead.
     pub dropped: Vec<ServerId>,
 }
 

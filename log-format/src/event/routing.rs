@@ -19,7 +19,7 @@ pub struct NetworkRouting {
     pub tunnel: u16,
     /// Whether each address is routed by the host of its server.
     pub is_routed: bool,
-    /// The name of the hook that brings an address to another host.
+    /// The name of the hook (an external program) that moves an address to another host.
     pub on_move: Option<String>,
 }
 
@@ -32,7 +32,7 @@ impl NetworkRouting {
     pub const PORT: u16 = 4_789;
 }
 
-/// A network's addresses reach their hosts in another way.
+/// The routing of a network's addresses has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkRoutingSet {
     /// The network's name.
@@ -64,7 +64,7 @@ pub struct Forward {
     pub protocol: Protocol,
     /// The ports at the outside address.
     pub ports: PortRange,
-    /// The server's port for the first of them.
+    /// The server's port to which the first outside port leads.
     pub to_port: u16,
 }
 
@@ -88,7 +88,7 @@ pub struct ForwardSet {
     pub subject: Subject,
     /// The outside address, which all forwards of the server share.
     pub at: IpAddr,
-    /// The host whose own address that is; `None`: it belongs to a routed network.
+    /// The host that owns the outside address; `None` if it belongs to a routed network.
     pub host: Option<HostId>,
     pub forward: Forward,
     /// Whether the server has the forward now.
@@ -123,13 +123,13 @@ impl AddressRouted {
     }
 }
 
-/// A host has found how many requests the provider behind a hook takes in an hour.
+/// A host has found how many requests an hour the provider behind a hook accepts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookLimitFound {
     pub host: HostId,
     /// The hook's name.
     pub hook: String,
-    /// What the hook's file says; `None`: it names no limit any more.
+    /// The limit in the hook's file; `None` if the file no longer names one.
     pub requests_an_hour: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! What keeps a server through failures: the cluster's defaults, and a server's own settings.
+//! Settings for replication, failover and backups: the cluster's defaults, and a server's own.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -54,15 +54,15 @@ named! {
         /// As its job says, or else the cluster's defaults.
         #[default]
         Default = "default",
-        /// The cluster takes it over.
+        /// The cluster takes the server over automatically.
         Automatic = "automatic",
-        /// A person starts the takeover.
+        /// A user starts the takeover.
         Manual = "manual",
     }
 }
 
 impl OwnFailover {
-    /// The mode that it stands for; `None` for the default.
+    /// The corresponding mode; `None` for the default.
     pub const fn mode(self) -> Option<FailoverMode> {
         match self {
             Self::Default => None,
@@ -101,7 +101,7 @@ impl BackupTarget {
         }
     }
 
-    /// The name of its dataset.
+    /// The dataset's name, if one is chosen.
     pub const fn dataset(&self) -> Option<&String> {
         if let Self::Dataset(name) = self { Some(name) } else { None }
     }
@@ -169,10 +169,9 @@ impl Defaults {
     }
 }
 
-/// The cluster has other defaults. The jobs that follow them change with them.
+/// The cluster's defaults have changed, and with them the jobs that follow them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DefaultsSet {
-    /// The new defaults.
     pub defaults: Defaults,
 }
 
@@ -190,7 +189,6 @@ impl DefaultsSet {
 pub struct DefaultsFollowed {
     /// The job's name.
     pub schedule: String,
-    /// Whether it follows them.
     pub is_following: bool,
 }
 
@@ -207,7 +205,7 @@ impl DefaultsFollowed {
 pub struct ChoicesFound {
     /// Whether the scope of blocks was set.
     pub has_block_scope: bool,
-    /// The servers whose restart after a silence was set, at most [`Self::MAX_SERVERS`].
+    /// The servers for which a user has set `restart_when_silent`, at most [`Self::MAX_SERVERS`].
     pub servers: Vec<ServerId>,
 }
 

@@ -94,14 +94,14 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// In place of a number of newest backups: all backups of two days stay.
+    /// The special value of `last` that keeps all backups of two days.
     pub const RECENT: u16 = u16::MAX;
 
-    /// What a dataset keeps unless a person chooses otherwise.
+    /// The default retention of a dataset.
     pub const BY_TIME: Self = Self { last: Self::RECENT, daily: 14, weekly: 8, monthly: 6 };
 
     /// The value of `last` that keeps all backups of two days, and at least the `newest` ones. An
-    /// older host takes it for a count, and so removes nothing.
+    /// older host reads it as a large count, and so removes nothing.
     pub fn recent_and(newest: u8) -> u16 {
         Self::RECENT - u16::from(newest)
     }
@@ -134,7 +134,6 @@ pub struct Dataset {
 /// A dataset was added or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatasetDefined {
-    /// The dataset's new settings.
     pub dataset: Dataset,
 }
 
@@ -157,7 +156,6 @@ impl DatasetDefined {
 /// A dataset was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatasetRemoved {
-    /// The name of the removed dataset.
     pub name: String,
 }
 
@@ -225,7 +223,6 @@ pub struct Schedule {
 /// A schedule was added or changed. The settings apply from its next run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleDefined {
-    /// The schedule's new settings.
     pub schedule: Schedule,
 }
 
@@ -285,7 +282,6 @@ impl SlotsReset {
 /// A schedule was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleRemoved {
-    /// The name of the removed schedule.
     pub schedule: String,
 }
 

@@ -79,7 +79,6 @@ impl ServerNetwork {
 /// A network was added or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkDefined {
-    /// The network's new settings.
     pub network: ServerNetwork,
 }
 
@@ -98,7 +97,6 @@ impl NetworkDefined {
 /// A network without servers was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkRemoved {
-    /// The name of the removed network.
     pub name: String,
 }
 
@@ -130,10 +128,8 @@ impl Subject {
 /// same log entry creates it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerAdded {
-    /// The new server's id.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The new server's settings.
     pub profile: ServerSpec,
     /// The host and pool that hold the server.
     pub place: PoolRef,
@@ -200,7 +196,7 @@ impl ServerPowerSet {
 pub enum Condition {
     /// The server runs, with this MAC address if it has one.
     Running(Option<Mac>),
-    /// The server is stopped. Holds how the stop went; `None` if no request stopped it.
+    /// The server is stopped. The value says how it was stopped; `None` if no request stopped it.
     Stopped(Option<Stop>),
     /// The last request to the engine failed.
     Failed(Problem),

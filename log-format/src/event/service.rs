@@ -1,4 +1,4 @@
-//! How a host finds out whether one of its servers serves, and whether its phones are back.
+//! Health checks of servers, and the count of phones that return after an interruption.
 
 use std::fmt::{self, Display, Formatter};
 use std::net::IpAddr;
@@ -11,21 +11,21 @@ use thiserror::Error;
 use super::{Fields, Subject};
 use crate::ids::TaskId;
 
-/// The port of a check that names none.
+/// The port of a check that specifies none.
 pub const DEFAULT_SIP_PORT: u16 = 5060;
 
 /// How a server's service is checked.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename = "ServiceCheck")]
 pub enum HealthCheckSetting {
-    /// With OPTIONS, once the server has spoken SIP.
+    /// Check with OPTIONS, once the server has been seen to use SIP.
     #[default]
     Auto,
-    /// Not at all.
+    /// Do not check.
     Off,
-    /// With OPTIONS to this port.
+    /// Check with OPTIONS to this port.
     Sip(u16),
-    /// With this shell command inside a container. Exit code 0 is an answer.
+    /// Check with this shell command inside a container. Exit code 0 means success.
     Command(String),
 }
 
@@ -33,13 +33,13 @@ impl HealthCheckSetting {
     /// The most bytes of a command.
     pub const MAX_COMMAND_BYTES: usize = 512;
 
-    /// The check as a user types it. A command's line may hold a password, so this text is only for
-    /// those who may enter the server.
+    /// The check as a user types it. A command line may hold a password, so this text is only for
+    /// users who may enter the server.
     pub fn with_line(&self) -> String {
         if let Self::Command(line) = self { format!("command:{line}") } else { self.to_string() }
     }
 
-    /// Whether the check has a port that exists, or a command of one line within the limit.
+    /// Whether the check has a valid port, or a one-line command within the size limit.
     pub fn is_valid(&self) -> bool {
         match self {
             Self::Auto | Self::Off => true,
@@ -119,14 +119,15 @@ pub struct PhonesBack {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingOffice {
     pub address: IpAddr,
-    /// Its phones that are missing.
+    /// The number of missing phones at this address.
     pub phones: u32,
 }
 
 impl PhonesBack {
     /// The most offices that are named.
     pub const MAX_OFFICES: usize = 8;
-    /// How long after a start phones are awaited: a template's longest registration, and a retry.
+    /// How long after a start phones are awaited: the longest registration interval of a template,
+    /// and one retry.
     pub const WAIT: Duration = Duration::from_secs(145);
 
     /// Such as `412 of 420 phones are back`.
@@ -170,7 +171,6 @@ pub struct PhonesCounted {
     pub subject: Subject,
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// What its host has counted.
     pub count: PhonesBack,
 }
 

@@ -43,9 +43,8 @@ impl SettingsChanged {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GeoDatabaseChosen {
     pub file: SharedFile,
-    /// When its publisher built it.
+    /// When the publisher built the database.
     pub built_at: Timestamp,
-    /// Who chose it.
     pub by: Actor,
 }
 
@@ -59,16 +58,15 @@ impl GeoDatabaseChosen {
     }
 }
 
-/// A telephone system has a name, or another one than before.
+/// A telephone system was named or renamed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointNamed {
-    /// Its address or network; a single address is a full-length prefix.
+    /// The system's address or network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// The name that people see.
+    /// The display name.
     pub name: Text,
-    /// Its customer; may be empty.
+    /// The system's customer; may be empty.
     pub customer: Text,
-    /// Who named it.
     pub by: Actor,
 }
 
@@ -82,12 +80,11 @@ impl EndpointNamed {
     }
 }
 
-/// A telephone system has no name any more.
+/// A telephone system's name was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndpointUnnamed {
-    /// Its address or network.
+    /// The system's address or network.
     pub network: IpNet,
-    /// Who removed the name.
     pub by: Actor,
 }
 
@@ -108,7 +105,8 @@ pub struct UrlSealed {
     pub shortened: Text,
     /// The whole URL.
     pub url: Sealed,
-    /// Who has set it; the cluster, for one that an older event holds in clear.
+    /// Who has set the URL; the cluster, if it has sealed a URL that an older event holds
+    /// unencrypted.
     pub by: Actor,
 }
 
@@ -150,7 +148,6 @@ pub enum SettingChange {
     /// What happens when a rule is triggered.
     RuleMode {
         rule: Rule,
-        /// Its new mode.
         mode: RuleMode,
     },
     /// Which ports a block closes.
@@ -211,18 +208,17 @@ named! {
 }
 
 impl BlockScope {
-    /// The scope that the leader gives a cluster in which no person has chosen one.
+    /// The scope that the leader sets in a cluster in which no user has chosen one.
     pub const SAFE: Self = Self::Servers;
 }
 
 /// The countries that may connect. Addresses without a known country always may.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GeoProtection {
-    /// Whether it is switched on.
     pub is_on: bool,
     /// Whether the countries are allowed or denied.
     pub policy: GeoPolicy,
-    /// In order, each once.
+    /// Sorted, without duplicates.
     pub countries: Vec<Country>,
 }
 
@@ -238,9 +234,9 @@ named! {
     /// Whether the listed countries are allowed or denied.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum GeoPolicy {
-        /// Only these may connect.
+        /// Only the listed countries may connect.
         Allow = "allow",
-        /// Only these may not connect.
+        /// All but the listed countries may connect.
         Deny = "deny",
     }
 }
@@ -265,7 +261,7 @@ named! {
     pub enum RuleMode {
         /// The rule is not checked.
         Off = "off",
-        /// It is recorded without a block.
+        /// The attack is recorded without a block.
         Observe = "observe",
         /// The source is blocked.
         Enforce = "enforce",

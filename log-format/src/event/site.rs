@@ -19,16 +19,15 @@ pub struct Site {
     pub key: Sealed,
     /// SHA-256 of the other cluster's public key; `None`: no cluster is paired now.
     pub pin: Option<[u8; 32]>,
-    /// Which way the copies go.
     pub role: SiteRole,
 }
 
-/// What another cluster is to this one.
+/// The other cluster's role in a pairing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteRole {
-    /// It keeps copies of this cluster, and listens at this host and port.
+    /// The other cluster keeps copies of this one, and listens at this host and port.
     Target(String),
-    /// It sends copies to this cluster.
+    /// The other cluster sends copies to this one.
     Source(SourcePolicy),
 }
 
@@ -41,13 +40,13 @@ pub struct SourcePolicy {
     /// The customer that owns the copies, and the servers that are taken over.
     #[serde(rename = "partition")]
     pub customer: String,
-    /// The most bytes that the copies may take; `None`: what the pools can spare.
+    /// The maximum size of the copies; `None`: as much as the pools can spare.
     pub quota_bytes: Option<u64>,
     /// For this many days the first recovery point of each day stays, whatever the source asks.
     pub keep_days: u16,
-    /// SHA-256 of the secret of an unused invitation, and the end of that invitation.
+    /// SHA-256 of the secret of an unused invitation, and when that invitation expires.
     pub invitation: Option<([u8; 32], Timestamp)>,
-    /// Networks of the source, each with the network that stands for it here.
+    /// Maps networks of the source to networks of this cluster.
     pub networks: Vec<(String, String)>,
 }
 
@@ -67,7 +66,6 @@ impl Site {
 /// A site was invited, paired or changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteDefined {
-    /// The site's new settings.
     pub site: Site,
 }
 
@@ -131,7 +129,7 @@ pub struct SitePointExpected {
     #[serde(rename = "vps")]
     pub server: ServerId,
     pub point: RecoveryPointId,
-    /// The pool that receives it.
+    /// The pool that receives the recovery point.
     pub place: PoolRef,
 }
 
@@ -144,18 +142,18 @@ impl SitePointExpected {
     }
 }
 
-/// A source's recovery point has arrived whole. The same entry keeps it.
+/// A source's recovery point has arrived completely. The same entry lists it as kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SitePointReceived {
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
     pub server: ServerId,
     pub point: RecoveryPointId,
-    /// When it arrived, by this cluster's clock.
+    /// The time of arrival, by this cluster's clock.
     pub at: Timestamp,
-    /// The length of its stream.
+    /// The length of the transferred stream.
     pub bytes: u64,
-    /// Whether the server answered SIP when it was taken.
+    /// Whether the server answered SIP when the recovery point was taken.
     pub answers_sip: bool,
 }
 
@@ -169,7 +167,7 @@ impl SitePointReceived {
     }
 }
 
-/// A source has another allowlist, which a takeover of its servers brings into force.
+/// A source's allowlist has changed. It applies here once the source's servers are taken over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteAllowlistSet {
     /// The source's name.
@@ -266,9 +264,9 @@ pub struct SourceServerSet {
     /// The server, by its id in this cluster.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Its state at the source.
+    /// The server's state at the source.
     pub state: SourceState,
-    /// Its settings there; `None`: they stay as they were last reported.
+    /// The server's settings at the source; `None` if they are unchanged since the last report.
     pub settings: Option<SettingsAtSource>,
     /// Whether this cluster has stopped the server because of that state.
     pub is_stopped_here: bool,
@@ -291,7 +289,7 @@ impl SourceServerSet {
     }
 }
 
-/// A person at a site has stopped or started a server that the site runs for this cluster.
+/// A user at a site has stopped or started a server that the site runs for this cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PowerAtSiteSet {
     /// The site's name.

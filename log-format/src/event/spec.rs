@@ -28,7 +28,7 @@ pub struct Nic {
 }
 
 impl Nic {
-    /// What stands before the number in a NIC's name.
+    /// The prefix of a NIC's name.
     pub const PREFIX: &str = "eth";
 
     /// The name that a container sees for the NIC with this number, such as `eth0`.

@@ -1,8 +1,8 @@
-//! The table of events: one row for each, with its number on disk, its type, its newest schema,
-//! its class, and the level that a cluster needs for that schema.
+//! The table of events: one row for each, with its number on disk, its type, its newest schema, its
+//! class, and the level that a cluster needs for that schema.
 //!
 //! A new event is a struct in its family's file and a row here. The compiler then names every
-//! projection that has to answer it.
+//! projection that has to handle it.
 
 use super::*;
 use crate::codec::{self, CodecError};
@@ -139,7 +139,8 @@ macro_rules! events {
                 }
             }
 
-            /// Its fields without secrets, in the order of its text; an erased event has none.
+            /// The event's fields without secrets, in the order of its text. An erased event has
+            /// none.
             pub fn fields(&self) -> Vec<Field> {
                 let mut fields = Fields(Vec::new());
                 match self {
@@ -209,9 +210,9 @@ events! {
         0x0301 Changed(SettingsChanged), schema 4, Audit;
         /// The cluster uses another GeoIP database.
         0x0302 GeoDatabaseChosen(GeoDatabaseChosen), schema 1, Audit;
-        /// A telephone system has a name, or another one than before.
+        /// A telephone system was named or renamed.
         0x0303 EndpointNamed(EndpointNamed), schema 1, Audit, level 1;
-        /// A telephone system has no name any more.
+        /// A telephone system's name was removed.
         0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
         /// An administrator made an address an unknown source at all telephone systems.
         0x0305 KnownSourceRemoved(KnownSourceRemoved) as "StandingRemoved", schema 1, Audit, level 6;
@@ -247,11 +248,11 @@ events! {
     Membership(MembershipEvent) {
         /// A join token admits one host.
         0x0501 JoinTokenIssued(JoinTokenIssued), schema 1, Audit;
-        /// A join token is void.
+        /// A join token was revoked.
         0x0502 JoinTokenRevoked(JoinTokenRevoked), schema 1, Audit;
-        /// Certificates of this authority are trusted.
+        /// Certificates of this CA are trusted.
         0x0503 AuthorityAdded(AuthorityAdded), schema 1, Audit;
-        /// Certificates of this authority are no longer trusted.
+        /// Certificates of this CA are no longer trusted.
         0x0504 AuthorityRetired(AuthorityRetired), schema 1, Audit;
         /// One host continued alone as a new cluster, on an operator's order.
         0x0505 ClusterForced(ClusterForced), schema 1, Audit;
@@ -335,7 +336,7 @@ events! {
         0x0911 CallerIdentified(CallerIdentified), schema 1, Audit, level 2;
         /// A request that has no entry of its own.
         0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
-        /// Audit records are kept for another time.
+        /// The retention of audit records has changed.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
         /// A customer was suspended, or is being removed.
         0x0914 CustomerSuspended(CustomerSuspended) as "PartitionSuspended", schema 1, Audit, level 13;
@@ -348,13 +349,13 @@ events! {
     }
     /// Alerts, mail settings, and the outbox of mails and webhook messages.
     Mail(MailEvent) in Box {
-        /// The cluster has another mail server, or none.
+        /// The cluster's mail server was set, changed or removed.
         0x0a01 ServerSet(MailServerSet), schema 2, Audit, level 15;
         /// An administrator changed the notifications.
         0x0a02 NotificationsSet(NotificationsSet), schema 1, Audit, level 3;
         /// A user chose notifications.
         0x0a03 Chosen(MailChosen), schema 1, Audit, level 3;
-        /// An administrator has log-in details mailed to a user.
+        /// An administrator asked for log-in details to be mailed to a user.
         0x0a04 LoginOrdered(LoginMailOrdered), schema 1, Audit, level 3;
         /// Messages wait in the outbox.
         0x0a05 Queued(MessagesQueued), schema 1, Control, level 3;
@@ -364,7 +365,7 @@ events! {
         0x0a07 Sent(MessageSent), schema 1, Control, level 3;
         /// An attempt to send a message failed.
         0x0a08 Failed(MessageFailed), schema 1, Control, level 3;
-        /// An administrator has all waiting and failed messages tried now.
+        /// An administrator asked for all waiting and failed messages to be retried now.
         0x0a09 Retried(MessagesRetried), schema 1, Audit, level 3;
         /// Alerts have begun.
         0x0a0a AlertsRaised(AlertsRaised), schema 1, Control, level 10;
@@ -380,7 +381,7 @@ events! {
         0x0a0f AlertMailsChosen(AlertMailsChosen), schema 1, Audit, level 16;
         /// The mail server has accepted a test mail.
         0x0a10 Tested(MailTested), schema 1, Control, level 16;
-        /// The webhook has taken a test message, or has failed to.
+        /// The webhook has accepted a test message, or has failed to.
         0x0a11 WebhookTested(WebhookTested), schema 1, Control, level 17;
         /// The mail server has not accepted a test mail.
         0x0a12 TestRefused(MailTestRefused), schema 1, Control, level 18;
@@ -400,15 +401,15 @@ events! {
         0x0c02 NetworkDefined(NetworkDefined), schema 1, Audit, level 4;
         /// A network was removed.
         0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
-        /// A server holds its name and addresses.
+        /// A server was added, which reserves its name and addresses.
         0x0c04 ServerAdded(ServerAdded) as "VpsAdded", schema 2, Audit, level 7;
         /// The settings of a server changed.
         0x0c05 ServerChanged(ServerChanged) as "VpsChanged", schema 2, Audit, level 7;
-        /// A server is to run, or to stand still.
+        /// A start or a stop of a server was requested.
         0x0c06 ServerPowerSet(ServerPowerSet) as "VpsPowerSet", schema 1, Audit, level 4;
         /// A host reports the condition of its server.
         0x0c07 ServerObserved(ServerObserved) as "VpsObserved", schema 1, Control, level 4;
-        /// A server lives on another host.
+        /// A server now belongs to another host.
         0x0c08 ServerMoved(ServerMoved) as "VpsMoved", schema 1, Audit, level 4;
         /// A server is gone.
         0x0c09 ServerRemoved(ServerRemoved) as "VpsRemoved", schema 1, Audit, level 4;
@@ -435,7 +436,7 @@ events! {
         0x0c14 ScheduleDefined(ScheduleDefined), schema 1, Audit, level 4;
         /// A replication job or a backup job was removed.
         0x0c15 ScheduleRemoved(ScheduleRemoved), schema 1, Audit, level 4;
-        /// A slot is claimed, or a run was asked for.
+        /// A run of a schedule was started or skipped.
         0x0c16 RunClaimed(RunClaimed), schema 1, Audit, level 4;
         /// A link has become too slow, or is fast enough again.
         0x0c17 LinkJudged(LinkJudged), schema 1, Control, level 4;
@@ -451,9 +452,9 @@ events! {
         0x0c1c RecoveryPointMeasured(RecoveryPointMeasured) as "PointMeasured", schema 1, Control, level 5;
         /// A snapshot has passed or failed its restore test.
         0x0c1d RecoveryPointTested(RecoveryPointTested) as "PointChecked", schema 1, Control, level 5;
-        /// A schedule goes on from a time on the leader's clock.
+        /// A schedule's run times restart from a time on the leader's clock.
         0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
-        /// A user was let into a server.
+        /// A user was granted access to the inside of a server.
         0x0c1f ServerEntered(ServerEntered) as "VpsEntered", schema 1, Audit, level 8;
         /// A new server gets SSH keys, variables or SIP accounts.
         0x0c20 GuestSetupSealed(GuestSetupSealed), schema 1, Control, level 8;
@@ -471,7 +472,7 @@ events! {
         0x0c26 CapacityMeasured(CapacityMeasured), schema 1, Control, level 9;
         /// A pool has become nearly full, or has enough space again.
         0x0c27 PoolJudged(PoolJudged), schema 1, Control, level 9;
-        /// The servers of a host may have another share of its memory.
+        /// The limit on overbooking a host's memory has changed.
         0x0c28 OverbookingSet(OverbookingSet), schema 1, Audit, level 9;
         /// A network got a VLAN, a range for new addresses, or other neighbours.
         0x0c29 NetworkPolicySet(NetworkPolicySet), schema 1, Audit, level 9;
@@ -565,7 +566,7 @@ events! {
         0x0c55 RepositoryCheckBegun(RepositoryCheckBegun), schema 1, Control, level 16;
         /// A repository is whole or damaged, or refuses removals.
         0x0c56 RepositoryExamined(RepositoryExamined), schema 1, Control, level 16;
-        /// A network's addresses reach their hosts in another way.
+        /// The routing of a network's addresses has changed.
         0x0c57 NetworkRoutingSet(NetworkRoutingSet), schema 1, Audit, level 16;
         /// A server has got a forward, or has lost one.
         0x0c58 ForwardSet(ForwardSet), schema 1, Audit, level 16;
@@ -577,19 +578,19 @@ events! {
         0x0c5b CallsRead(CallsRead), schema 1, Audit, level 16;
         /// A customer has another display name, contact or note.
         0x0c5c CustomerDescribed(CustomerDescribed) as "PartitionDescribed", schema 1, Audit, level 16;
-        /// A person has asked for the same work on many servers.
+        /// A user has requested the same work on many servers.
         0x0c5d BatchOrdered(BatchOrdered), schema 1, Audit, level 16;
         /// Items of a batch have begun or ended.
         0x0c5e BatchAdvanced(BatchAdvanced), schema 1, Control, level 16;
         /// The servers that still wait in a batch are skipped.
         0x0c5f BatchCancelled(BatchCancelled), schema 1, Audit, level 16;
-        /// The cluster has an account at an authority for certificates.
+        /// The cluster has an ACME account at a CA.
         0x0c60 AcmeSet(AcmeSet), schema 1, Audit, level 16;
         /// The provider has chosen the names for which a customer may get certificates.
         0x0c61 CertificateNamesGiven(CertificateNamesGiven), schema 1, Audit, level 16;
         /// A name was added to a certificate or removed from it, or a renewal was asked for.
         0x0c62 CertificateChanged(CertificateChanged), schema 1, Audit, level 16;
-        /// An authority has issued a certificate.
+        /// A CA has issued a certificate.
         0x0c63 CertificateIssued(CertificateIssued), schema 1, Control, level 16;
         /// An order for a certificate has failed.
         0x0c64 CertificateFailed(CertificateFailed), schema 1, Control, level 16;
@@ -599,11 +600,11 @@ events! {
         0x0c66 NetworkFenceSet(NetworkFenceSet), schema 1, Audit, level 17;
         /// The cluster has a key for its frames on the phones' networks.
         0x0c67 FenceKeySet(FenceKeySet), schema 1, Control, level 17;
-        /// A host has found something new on a guest's path to a network.
+        /// The result of a host's probe of a network has changed.
         0x0c68 PathProbed(PathProbed), schema 1, Control, level 17;
         /// The gateway begins or ceases to renew the leases of servers.
         0x0c69 FenceStageSet(FenceStageSet), schema 1, Control, level 17;
-        /// Servers of a host that is not heard answer on the phones' network, or do not.
+        /// A standby host has probed the servers of a silent host on the phones' network.
         0x0c6a ServersAsked(ServersAsked), schema 1, Control, level 17;
         /// A host that was alone has run a server from its recovery point.
         0x0c6b ServerRanAlone(ServerRanAlone) as "VpsRanAlone", schema 1, Audit, level 17;
@@ -627,9 +628,9 @@ events! {
         0x0c74 RepositoryLocated(RepositoryLocated), schema 1, Control, level 17;
         /// A server lacks forwards or names that it had before a restore, a takeover or a change of owner.
         0x0c75 ReachabilityLost(ReachabilityLost), schema 1, Control, level 17;
-        /// An authority has asked for another time of renewal.
+        /// A CA has asked for another renewal time.
         0x0c76 RenewalRescheduled(RenewalRescheduled), schema 1, Control, level 17;
-        /// A hook names the limit of its provider.
+        /// A host has found the request limit of a hook's provider.
         0x0c77 HookLimitFound(HookLimitFound), schema 1, Control, level 17;
         /// A host has learned more of its server's calls to foreign and premium numbers.
         0x0c78 CallBaselineLearned(CallBaselineLearned) as "CallHabitsLearned", schema 1, Control, level 17;
@@ -641,7 +642,8 @@ events! {
         0x0c7d RecordCarried(RecordCarried), schema 1, Audit, level 18;
         /// An upgrade leaves the settings that were chosen before it.
         0x0c7f ChoicesFound(ChoicesFound), schema 1, Audit, level 18;
-        /// A network's servers may reach other parts of the hosts and of private networks.
+        /// The rules have changed for what a network's servers may reach on hosts and in private
+        /// networks.
         0x0c84 NetworkReachSet(NetworkReachSet), schema 1, Audit, level 18;
         /// A host has found other public addresses on its machine, or has closed itself to guests.
         0x0c85 PublicAddressesFound(PublicAddressesFound), schema 1, Control, level 18;
@@ -649,7 +651,7 @@ events! {
         0x0c80 CertificateNoted(CertificateNoted), schema 1, Control, level 18;
         /// The keys of a server's certificates have gone to a copy, or to another customer.
         0x0c81 KeysExposed(KeysExposed), schema 1, Audit, level 18;
-        /// An authority has answered the revocation of a certificate.
+        /// A CA has revoked a certificate, or has declined to.
         0x0c8a CertificateRevoked(CertificateRevoked), schema 1, Audit, level 18;
         /// A user has chosen which tunnels are encrypted, or has asked for new keys.
         0x0c82 EncryptionSet(EncryptionSet), schema 1, Audit, level 18;
@@ -657,7 +659,7 @@ events! {
         0x0c83 EncryptionObserved(EncryptionObserved), schema 1, Control, level 18;
         /// A user has chosen the account for a server's test calls.
         0x0c90 TestCallSet(TestCallSet), schema 1, Audit, level 18;
-        /// A host has called the echo of a server.
+        /// A host has made a test call to a server.
         0x0c91 TestCallMade(TestCallMade), schema 1, Audit, level 18;
         /// A host has learned how its server writes numbers for its carriers.
         0x0c92 DiallingLearned(DiallingLearned), schema 1, Control, level 18;

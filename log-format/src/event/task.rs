@@ -102,8 +102,7 @@ pub enum TaskKind {
         /// The label under which the snapshot is kept.
         label: String,
     },
-    /// Put the data of a snapshot, a recovery point or a backup in place of a server's present
-    /// data.
+    /// Replace a server's current data with that of a snapshot, a recovery point or a backup.
     Rollback {
         /// The snapshot, recovery point or backup.
         point: RecoveryPointId,
@@ -123,31 +122,31 @@ pub enum TaskKind {
     },
     /// Make a server from an archive that a user sends.
     Import,
-    /// Make the pool at this path, which another cluster has used, one of this cluster.
+    /// Adopt the pool at this path, which another cluster has used.
     AdoptPool(String),
     /// Remove the expired backups from the repository of this dataset, and compare the others with
     /// the log. The first such task of a dataset makes the repository if there is none.
     Tidy(String),
-    /// Run the command of a batch in a server, and see that it still serves.
+    /// Run the command of a batch in a server, and check that the server still serves.
     Update {
         batch: BatchId,
-        /// The label of the snapshot that is taken before.
+        /// The label of the snapshot that is taken before the command.
         label: String,
     },
 }
 
-/// What happens to a pool that exists.
+/// A change to an existing pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PoolChange {
     /// The pool's loop file grows to this size, in bytes.
     Grow(u64),
     /// The pool, which holds nothing, is removed.
     Remove,
-    /// All that the pool holds is read, and repaired from good copies.
+    /// All data in the pool is read, and repaired from good copies.
     Scrub,
     /// One of the pool's disks is replaced.
     Replace {
-        /// The disk that goes, or `missing`.
+        /// The disk to replace, or `missing`.
         old: String,
         /// The path of an empty disk.
         new: String,
@@ -204,7 +203,6 @@ pub struct TaskStarted {
     pub subject: Option<Subject>,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// What the task does.
     pub work: TaskKind,
     /// The user or component that requested the task.
     pub by: Actor,
@@ -327,7 +325,7 @@ named! {
         LastFetch = "last_fetch",
         /// Ask the target whether its QEMU and its processor could continue the running machine.
         CheckHardware = "check_hardware",
-        /// Copy disk and memory of the running machine, and let it go on at the target.
+        /// Copy disk and memory of the running machine, and resume it at the target.
         Migrate = "migrate",
         /// After a failed live move, find out whether the machine has arrived all the same.
         CheckArrival = "check_arrival",
@@ -395,9 +393,9 @@ pub enum Output {
     Overdue,
     /// The backup is in the repository. The number is the size of its files in bytes.
     Uploaded(u64),
-    /// The machine runs at the target. It stood still for this many milliseconds; 0: unknown.
+    /// The machine runs at the target. It was paused for this many milliseconds; 0: unknown.
     Arrived(u32),
-    /// This person has cancelled the task, which ends once it knows where its server runs.
+    /// This user has cancelled the task, which ends once it knows where its server runs.
     Cancelled(Actor),
     /// The step has made a volume or a snapshot of this many bytes.
     Measured(u64),
@@ -405,12 +403,12 @@ pub enum Output {
     Fenced(Vec<String>),
     /// The command of an update has ended.
     Ran(Box<CommandRun>),
-    /// Like [`Self::Unpacked`], for an image that turned out to be the export of a server.
+    /// The image is unpacked, as with [`Self::Unpacked`], and turned out to be a server's export.
     UnpackedExport(u64),
-    /// Like [`Self::TestBooted`], for a server that has passed its check on the route that phones
-    /// use.
+    /// The server has passed its check on the route that phones use. [`Self::TestBooted`] only
+    /// shows that it answers from nearby.
     Reached,
-    /// Like [`Self::Ran`], for a command that has failed and was seen to have changed nothing.
+    /// The command of an update has failed, and was seen to have changed nothing.
     Unchanged(Box<CommandRun>),
 }
 
@@ -426,7 +424,6 @@ pub struct TaskStepDone {
     #[serde(rename = "job")]
     pub task: TaskId,
     pub step: Step,
-    /// The step's result.
     pub output: Output,
 }
 
@@ -505,7 +502,7 @@ pub enum TaskOutcome {
     Completed,
     /// The task failed with this problem and was rolled back.
     Failed(Problem),
-    /// This person cancelled the task, and it was rolled back.
+    /// This user cancelled the task, and it was rolled back.
     Cancelled(Actor),
 }
 
@@ -566,7 +563,7 @@ pub enum LeftoverKind {
 }
 
 impl LeftoverKind {
-    /// The snapshot in which the volume's data is kept for a person.
+    /// The snapshot in which the volume's data is kept for a user to inspect.
     pub const fn kept_as(self) -> Option<RecoveryPointId> {
         match self {
             Self::Diverged(_, point) => Some(point),
@@ -631,7 +628,6 @@ impl LeftoversNoted {
 /// A host has removed a volume or snapshot that was marked for removal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftoverRemoved {
-    /// The volume or snapshot that was removed.
     pub leftover: Leftover,
 }
 

@@ -8,7 +8,7 @@ use super::named::named;
 use super::{Fields, Sealed, Subject};
 use crate::ids::TaskId;
 
-/// The most characters of an account, of its domain, and of an echo number.
+/// The maximum length in characters of an account, of its domain, and of an echo number.
 const MAX_WORD: usize = 64;
 
 /// The account with which a server's test calls are made.
@@ -23,19 +23,19 @@ pub enum TestCallSetting {
     Account(TestAccount),
 }
 
-/// An account of a telephone system, and the number at which it hears its echo.
+/// An account of a telephone system, and the number of the system's echo test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestAccount {
     /// Such as `199`, or `199@pbx.example.com` if the system needs a domain.
     pub name: String,
-    /// Its password, encrypted.
+    /// The account's password, encrypted.
     pub password: Sealed,
     /// Such as `600` or `*43`.
     pub echo_number: String,
 }
 
 impl TestAccount {
-    /// Whether a text can stand in a SIP header as an account.
+    /// Whether a text is valid as an account in a SIP header.
     pub fn is_name(text: &str) -> bool {
         text.splitn(2, '@').all(|part| is_word(part, b"._+-"))
     }
@@ -111,7 +111,7 @@ pub struct TestCall {
     pub setup_millis: Option<u32>,
     /// The port at which the server has asked for audio.
     pub audio_port: Option<u16>,
-    /// The packets of 20 ms that went to the server. Once an echo has come, they count from there.
+    /// The number of 20 ms packets sent to the server. If an echo has come, counting starts there.
     pub sent: u32,
     /// The packets that came from the server meanwhile.
     pub received: u32,
@@ -165,11 +165,11 @@ named! {
     /// Why a test call was made.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum TestCallOccasion {
-        /// A user has asked for it.
+        /// A user has requested the call.
         Request = "request",
         /// The command of an update is about to run.
         BeforeUpdate = "before_update",
-        /// That command has run.
+        /// The command of an update has run.
         Update = "update",
         /// A copy of the server was started without a network.
         RestoreTest = "restore_test",
@@ -201,7 +201,7 @@ impl TestCallOccasion {
 pub struct TestCallMade {
     pub subject: Subject,
     pub occasion: TestCallOccasion,
-    /// The task that has caused it.
+    /// The task that has caused the call.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
     pub call: TestCall,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 pub struct Text(Arc<[u8]>);
 
 impl Text {
-    /// Maximum bytes of one field: enough for every honest User-Agent seen.
+    /// The maximum size of one field in bytes: enough for every legitimate User-Agent seen.
     pub const MAX_LENGTH: usize = 256;
     /// Maximum characters of a note, in any script.
     pub const MAX_NOTE: usize = 256;
@@ -23,7 +23,7 @@ impl Text {
         Self(bytes.get(..Self::MAX_LENGTH).unwrap_or(bytes).into())
     }
 
-    /// A person's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that
+    /// A user's note as one line of at most [`Text::MAX_NOTE`] characters; an ellipsis shows that
     /// it was cut. Invisible characters are dropped, except those that scripts and emoji need.
     pub fn note(written: &str) -> Self {
         let is_plain = |byte: u8| byte.is_ascii() && !byte.is_ascii_control();
@@ -43,7 +43,7 @@ impl Text {
         Self(note.trim().as_bytes().into())
     }
 
-    /// The same as [`Text::visible`], with the joiners of a note left as they are.
+    /// Escapes the text like [`Text::visible`], but keeps the joiners that scripts and emoji need.
     pub fn as_note(&self) -> String {
         self.escaped(|character| is_deceptive(character) && !is_joiner(character))
     }
@@ -77,8 +77,8 @@ impl Text {
     }
 }
 
-/// Writes `\u` and at least four digits. Untrusted texts are full of such characters and are shown
-/// often.
+/// Writes `\u` and at least four digits. This is a hot path, since untrusted texts are full of such
+/// characters and are shown often.
 fn push_escaped(shown: &mut String, character: char) {
     let code = u32::from(character);
     let digits = (u32::BITS - code.leading_zeros()).div_ceil(4).max(4);

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::{Country, Fields, RuleMode, Subject};
 use crate::time::Timestamp;
 
-/// The country in which a server's calls are at home; `None`: its customer's, a learned one, or the
-/// cluster's.
+/// The country in which a server's calls are domestic; `None`: its customer's, a learned one, or
+/// the cluster's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct HomeCountry(pub Option<Country>);
 
@@ -18,12 +18,12 @@ impl Display for HomeCountry {
     }
 }
 
-/// The countries whose ordinary numbers count as those at home, sorted.
+/// The countries whose ordinary numbers count as domestic, sorted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct AlwaysCalled(pub Vec<Country>);
 
 impl AlwaysCalled {
-    /// The most countries of a server, and of a customer.
+    /// The maximum number of countries of a server, and of a customer.
     pub const MAX: usize = 64;
 }
 
@@ -33,12 +33,12 @@ impl Display for AlwaysCalled {
     }
 }
 
-/// Where a call goes that is not an ordinary one at home.
+/// A costly destination: anything but an ordinary domestic number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Toll {
     /// The calling code, such as 252.
     pub code: u16,
-    /// `None` for satellites and other networks without one.
+    /// `None` for satellite networks and others without a country.
     pub country: Option<Country>,
     /// Whether the number has a premium rate.
     pub is_premium: bool,
@@ -61,17 +61,17 @@ impl Toll {
     }
 }
 
-/// What a server puts before the numbers that it sends to its carriers, sorted.
+/// The prefixes that a server puts before the numbers that it sends to its carriers, sorted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct TrunkPrefixes(pub Vec<String>);
 
 impl TrunkPrefixes {
-    /// The most prefixes that are set, and the most that are learned.
+    /// The maximum number of configured prefixes, and of learned ones.
     pub const MAX: usize = 6;
-    /// The most characters of one.
+    /// The maximum length of a prefix in characters.
     pub const MAX_LENGTH: usize = 16;
 
-    /// Whether each of these could be dialled, and they are not too many.
+    /// Whether each prefix can be dialled, and there are not too many.
     pub fn are_sound(prefixes: &[String]) -> bool {
         let is_dialled = |sign: u8| sign.is_ascii_digit() || b"*#+".contains(&sign);
         let is_sound = |prefix: &String| prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(is_dialled);
@@ -85,7 +85,7 @@ impl Display for TrunkPrefixes {
     }
 }
 
-/// The destinations that a burst of calls has closed to a server. The default closes none.
+/// The destinations that are barred for a server after a burst of calls. The default bars none.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct TollStop {
     /// The destinations of the burst, sorted.
@@ -96,15 +96,15 @@ pub struct TollStop {
     pub since: Timestamp,
     /// The prefixes that the burst's calls had before their exit code, such as `*67`.
     pub leads: Vec<String>,
-    /// Whether the trunk takes a calling code without a plus or an exit code.
+    /// Whether the trunk accepts a calling code without a plus or an exit code.
     pub is_e164: bool,
 }
 
 impl TollStop {
-    /// The most destinations in each of its lists.
+    /// The maximum number of destinations in each list.
     pub const MAX: usize = 256;
 
-    /// Whether it keeps its bounds and its order.
+    /// Whether the lists are within their limits and sorted.
     pub fn is_sound(&self) -> bool {
         let mut lists = [&self.burst].into_iter().chain(&self.spared);
         lists.all(|list| list.len() <= Self::MAX && list.is_sorted()) && TrunkPrefixes::are_sound(&self.leads)
@@ -121,17 +121,18 @@ impl Display for TollStop {
 /// How a telephone system writes numbers for its carriers, as its answered calls show it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Dialling {
-    /// The country of its own number.
+    /// The country of the system's own number.
     pub home: Option<Country>,
-    /// The home in which domestic calls have confirmed the next two fields.
+    /// The home country in which domestic calls have confirmed `prefixes` and `is_e164`.
     pub confirmed_in: Option<Country>,
-    /// What stood before the numbers of such calls, the oldest first. Empty text is no prefix.
+    /// The prefixes before the numbers of domestic calls, the oldest first. Empty text means no
+    /// prefix.
     pub prefixes: Vec<String>,
-    /// Whether such a number had its calling code without a plus or an exit code.
+    /// Whether a domestic number had its calling code without a plus or an exit code.
     pub is_e164: bool,
-    /// The answered calls of the day before `at` whose numbers could not be read.
+    /// The number of answered calls in the day before `at` whose numbers could not be parsed.
     pub unreadable: u32,
-    /// Whether many of those came within an hour.
+    /// Whether many of the unreadable calls came within an hour.
     pub is_burst: bool,
     /// When this was found.
     pub at: Timestamp,
@@ -141,7 +142,6 @@ pub struct Dialling {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiallingLearned {
     pub subject: Subject,
-    /// What is known from now on.
     pub dialling: Dialling,
 }
 
@@ -189,14 +189,14 @@ impl TollCallsAllowed {
     }
 }
 
-/// How much a system calls such numbers.
+/// A telephone system's volume of calls to costly destinations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TollLoad {
-    /// The calls of an hour.
+    /// Calls per hour.
     pub calls: u32,
-    /// The minutes of an hour.
+    /// Call minutes per hour.
     pub minutes: u32,
-    /// The answered calls at one time.
+    /// Concurrent answered calls.
     pub at_once: u32,
     pub calls_a_day: u32,
     pub minutes_a_day: u32,
@@ -206,28 +206,28 @@ pub struct TollLoad {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsualToll {
     pub toll: Toll,
-    /// When that was last confirmed.
+    /// When a call last confirmed the destination.
     pub at: Timestamp,
 }
 
-/// What is usual for a telephone system.
+/// A telephone system's usual calls to costly destinations.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "CallHabits")]
 pub struct CallBaseline {
-    /// The home that 0.3.0 has guessed. It is not used.
+    /// The home country that version 0.3.0 guessed. It is not used.
     pub home: Option<Country>,
     /// When the learning has begun.
     pub since: Timestamp,
     /// When this baseline was computed.
     pub at: Timestamp,
-    /// Its destinations, sorted.
+    /// The usual destinations, sorted.
     pub usual: Vec<UsualToll>,
-    /// The most that it calls.
+    /// The system's highest volume of such calls.
     pub peak: TollLoad,
 }
 
 impl CallBaseline {
-    /// The most usual destinations.
+    /// The maximum number of usual destinations.
     pub const MAX_USUAL: usize = 128;
 }
 

@@ -32,7 +32,6 @@ pub struct Rate {
     pub millis: u64,
     /// The milliseconds in which data was in flight and no window or buffer limited the sender.
     pub busy_millis: u64,
-    /// The bottleneck of the transfer.
     pub limiter: Limiter,
 }
 
@@ -54,6 +53,5 @@ pub struct Transfer {
     pub fallback: Option<String>,
     /// Bytes of an earlier attempt that were verified and not sent again.
     pub resumed_from: u64,
-    /// The size, duration and bottleneck of the transfer.
     pub rate: Rate,
 }

@@ -9,13 +9,13 @@ use crate::time::Timestamp;
 /// What an update runs, and how.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateCommand {
-    /// The command's first word.
+    /// The program, which is the command's first word.
     pub program: String,
-    /// All its words as a list in JSON, encrypted, since they may hold passwords.
+    /// The whole command as a JSON list of words, encrypted, since they may hold passwords.
     pub words: Sealed,
-    /// The most servers that are updated at once, after the first one.
+    /// The maximum number of servers that are updated at once, after the first one.
     pub at_once: u16,
-    /// The seconds after which the command is ended.
+    /// The seconds after which the command is killed.
     pub timeout_seconds: u32,
 }
 
@@ -35,29 +35,29 @@ impl UpdateDefined {
     }
 }
 
-/// What a server served before an update, and so has to serve afterwards.
+/// The state of a server's service before an update, which it has to reach again afterwards.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Serving")]
 pub struct ServiceBeforeUpdate {
-    /// Whether it passed its check.
+    /// Whether the server passed its health check.
     pub answers: bool,
-    /// Its registered trunks.
+    /// The number of registered trunks.
     pub trunks: u32,
-    /// Its registered phones that answer it.
+    /// The number of registered phones that answer the server.
     pub phones: u32,
-    /// Whether it failed its phones' registrations or calls.
+    /// Whether registrations or calls of the server's phones were failing.
     pub fails: bool,
 }
 
 /// How the command of an update has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommandRun {
-    /// `None`: it was ended at its time limit.
+    /// `None` if the command was killed at its timeout.
     pub exit_code: Option<u8>,
-    /// The end of what it has printed, encrypted; `None`: nothing, or it could not be kept.
+    /// The end of the command's output, encrypted; `None` if there was none or it could not be
+    /// kept.
     pub output: Option<Sealed>,
-    /// What the server served before.
     pub before: ServiceBeforeUpdate,
-    /// When the server first missed its check meanwhile, by its host's clock.
+    /// When the server first failed its health check during the command, by its host's clock.
     pub silent_at: Option<Timestamp>,
 }

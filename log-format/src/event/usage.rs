@@ -6,28 +6,26 @@ use super::{Fields, Subject};
 use crate::ids::HostId;
 use crate::time::Timestamp;
 
-/// What a server has used within some time.
+/// The resources that a server has used in a period.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
-    /// How long it ran.
     pub running_millis: u64,
-    /// Its processor time.
     pub cpu_micros: u64,
-    /// The memory that it used, in KiB times seconds.
+    /// The used memory, in KiB times seconds.
     pub memory_kib_seconds: u64,
-    /// The memory that it was given while it ran, in KiB times seconds.
+    /// The memory limit while the server ran, in KiB times seconds.
     pub memory_limit_kib_seconds: u64,
-    /// The data in its volume, in KiB times seconds.
+    /// The data in the server's volume, in KiB times seconds.
     pub disk_kib_seconds: u64,
-    /// The data in its backups, in KiB times seconds.
+    /// The data in the server's backups, in KiB times seconds.
     pub backup_kib_seconds: u64,
-    /// What its NICs received.
+    /// The bytes received on all NICs.
     pub received_bytes: u64,
-    /// What its NICs sent.
+    /// The bytes sent on all NICs.
     pub sent_bytes: u64,
-    /// The most phones that were registered at once; `None`: they were never counted.
+    /// The peak number of registered phones; `None` if they were never counted.
     pub most_phones: Option<u32>,
-    /// The most calls at once; `None`: they were never counted.
+    /// The peak number of concurrent calls; `None` if they were never counted.
     pub most_calls: Option<u32>,
 }
 
@@ -57,7 +55,7 @@ impl Usage {
 pub struct ServerUsage {
     /// The server, under its last name.
     pub subject: Subject,
-    /// When it was last measured.
+    /// The time of the last measurement.
     pub until: Timestamp,
     pub usage: Usage,
 }
@@ -65,12 +63,12 @@ pub struct ServerUsage {
 /// What the servers and backups of one host have used on one day of UTC.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageRecorded {
-    /// The host that measured it.
+    /// The host that measured the usage.
     pub host: HostId,
     /// The day, counted from 1970-01-01.
     pub day: u32,
-    /// The month for which it counts, counted from January of the year 0. That is the day's own,
-    /// unless it was closed already.
+    /// The billing month, counted from January of the year 0. It is the day's own month, unless
+    /// that was already closed.
     pub month: u32,
     /// Whether no further event follows for this host and day.
     pub is_last: bool,

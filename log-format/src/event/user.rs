@@ -1,4 +1,4 @@
-//! Users, and what they sign in with.
+//! Events about users and their credentials.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,8 @@ use super::{Fields, SignedIn};
 use crate::ids::{SecretId, UserId};
 use crate::time::Timestamp;
 
-/// A user as an event names them. The leader fills it in, so a record needs no other entry.
+/// A user's identity at the time of an event. The leader fills it in, so that an audit record needs
+/// no other entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
     /// Never changes, and is never used again.
@@ -50,7 +51,7 @@ pub struct Profile {
     pub status: UserStatus,
     /// The name of the role.
     pub role: String,
-    /// Where the role applies, sorted; empty: for all customers.
+    /// The customers for which the role applies, sorted; empty means all.
     #[serde(rename = "partitions")]
     pub customers: Vec<String>,
     /// May be empty.
@@ -70,7 +71,7 @@ impl Profile {
         Person { id, email: self.email.clone(), name, customers: self.customers.clone() }
     }
 
-    /// Whether another profile signs in or may act differently; names and phones do not count.
+    /// Whether another profile differs in sign-in or rights. Names and phone numbers do not count.
     pub fn differs_in_access(&self, other: &Self) -> bool {
         (&self.email, self.status, &self.role, &self.customers)
             != (&other.email, other.status, &other.role, &other.customers)
@@ -109,13 +110,12 @@ pub struct PasswordLink {
 /// A user was added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserCreated {
-    /// The new user.
     pub user: UserId,
     /// Role, customers and names.
     pub profile: Profile,
     /// The hash of the password, if one was given.
     pub password: Option<Sealed>,
-    /// The link to set one, if none was given.
+    /// The link to set a password, if none was given.
     pub link: Option<PasswordLink>,
 }
 
@@ -135,9 +135,7 @@ impl UserCreated {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserChanged {
     pub user: UserId,
-    /// The profile until now.
     pub before: Box<Profile>,
-    /// The profile from now on.
     pub after: Box<Profile>,
 }
 
@@ -165,7 +163,7 @@ impl UserRemoved {
     }
 }
 
-/// A user may set a new password through a link. An earlier link is void.
+/// A user may set a new password through a link. Any earlier link becomes invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordLinkIssued {
     pub user: Person,
@@ -184,7 +182,7 @@ impl PasswordLinkIssued {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordSet {
     pub user: Person,
-    /// Its hash.
+    /// The password's hash, encrypted.
     pub password: Sealed,
     /// The hash of the link that is used up; `None`: the user gave the old password.
     pub link: Option<[u8; 32]>,
@@ -201,7 +199,7 @@ impl PasswordSet {
     }
 }
 
-/// The second factor that a user showed. Each is accepted once in the whole cluster.
+/// The second factor that a user presented. Each is accepted once in the whole cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Factor {
     None,
@@ -228,7 +226,7 @@ pub struct TotpEnrolled {
     pub user: Person,
     /// The authenticator's seed.
     pub seed: Sealed,
-    /// The step whose code proved that the authenticator works.
+    /// The time step whose code proved that the authenticator works.
     pub step: u64,
     /// The hashes of the recovery codes.
     pub recovery_codes: Vec<[u8; 32]>,

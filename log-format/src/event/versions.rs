@@ -10,17 +10,18 @@ use crate::ids::Level;
 /// release share the next level.
 pub const LEVEL: Level = Level::new(18);
 
-/// The lowest level of a host with which this version shares a cluster: that of the release before.
-/// A leader raises a log to it before it decides anything else, so rules take it for granted.
+/// The lowest level of a host that can share a cluster with this version: that of the previous
+/// release. A leader raises the log to this level before it decides anything else, so rules can
+/// assume it.
 pub const OLDEST_LEVEL: Level = Level::new(17);
 
-/// What a host below [`OLDEST_LEVEL`] is refused with. The page on upgrades has the same words.
+/// The error message for a host below [`OLDEST_LEVEL`]. The page on upgrades has the same words.
 pub const TOO_OLD: &str = "A rolling upgrade works from version 0.3.0 on. With an older version, upgrade to \
     0.3.0 first, or stop all hosts, upgrade them, and start them again.";
 
-/// A behaviour that begins when a log reaches a level. The fold checks for it for ever, because the
-/// entries before that level must fold as they always did. Rules, plans and tasks check only for
-/// features above [`OLDEST_LEVEL`].
+/// A behaviour that begins when a log reaches a level. The code that applies events must check for
+/// it for ever, because earlier entries must have the same effect as they always had. Rules, plans
+/// and tasks check only for features above [`OLDEST_LEVEL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// A running container gets a new size of memory at once.
@@ -40,8 +41,8 @@ pub enum Feature {
     /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a source
     /// that is back.
     GatewayFencing,
-    /// A deletion can be undone, a reinstalled machine takes its former place, and the log follows the
-    /// hosts' addresses.
+    /// A deletion can be undone, a reinstalled machine replaces its former host, and the log tracks
+    /// the hosts' addresses.
     Returns,
     /// Hosts agree on saved states; routine and automatic blocks expire.
     Expiry,
@@ -50,8 +51,8 @@ pub enum Feature {
     Observations,
     /// A repository is tidied once a night, and the cluster's backups follow its time zone.
     NightWork,
-    /// Forwards and names go where their server's address goes, and the log has the limits of hooks
-    /// and the renewals that an authority asks for.
+    /// Forwards and names follow their server's address, and the log records the limits of hooks
+    /// and the renewals that a CA asks for.
     Reachability,
     /// A takeover sends the last changes, and a disk that has gone back in time displaces nothing.
     NewerDataWins,
@@ -90,7 +91,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    /// Whether a log of this level has it.
+    /// Whether a log of this level has the feature.
     pub fn is_in(self, level: Level) -> bool {
         let first = match self {
             Self::LiveMemory | Self::LiveNat => 9,
@@ -128,18 +129,18 @@ impl Feature {
 }
 
 impl Event {
-    /// The schema in which it is written: the newest one of its kind, unless it is erased.
+    /// The schema in which the event is written: the newest one of its kind, unless it is erased.
     pub fn schema(&self) -> u16 {
         if matches!(self, Self::Erased(_)) { ERASED } else { self.kind().schema() }
     }
 
-    /// The level that every host needs to read it. It is exact only above [`OLDEST_LEVEL`], which
-    /// every host has.
+    /// The level that every host needs to read the event. It is exact only above [`OLDEST_LEVEL`],
+    /// which every host has.
     pub fn level(&self) -> Level {
         self.kind().level().max(self.level_of_variants().unwrap_or_default())
     }
 
-    /// The highest level among the variants in it that are younger than its schema.
+    /// The highest level among the event's variants that were added after its schema.
     #[expect(clippy::wildcard_enum_match_arm, reason = "a test compares all events with golden/levels.txt")]
     fn level_of_variants(&self) -> Option<Level> {
         match self {
@@ -168,7 +169,7 @@ impl Event {
 }
 
 impl ServerSpec {
-    /// The highest level among its options and the modes of its rules.
+    /// The highest level among the server's options and the modes of its rules.
     fn level(&self) -> Option<Level> {
         let of_modes = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());
         self.options.iter().map(|option| option.level()).chain(of_modes).max()
@@ -176,7 +177,7 @@ impl ServerSpec {
 }
 
 impl SettingChange {
-    /// The level of a value that is younger than `SettingsChanged`.
+    /// The level of a value that was added after `SettingsChanged`.
     fn level(&self) -> Option<Level> {
         let Self::RuleMode { mode, .. } = self else { return None };
         mode.level()
@@ -184,21 +185,21 @@ impl SettingChange {
 }
 
 impl RuleMode {
-    /// The level of a mode that is younger than the events that carry it.
+    /// The level of a mode that was added after the events that carry it.
     fn level(self) -> Option<Level> {
         (self == Self::StopNew).then_some(Level::new(18))
     }
 }
 
 impl Step {
-    /// The level of a step that is younger than the events that carry it.
+    /// The level of a step that was added after the events that carry it.
     fn level(self) -> Option<Level> {
         (self == Self::CheckService).then_some(Level::new(18))
     }
 }
 
 impl Output {
-    /// The level of a result that is younger than `TaskStepDone`.
+    /// The level of a result that was added after `TaskStepDone`.
     fn level(&self) -> Option<Level> {
         matches!(self, Self::Reached | Self::Unchanged(_)).then_some(Level::new(18))
     }

@@ -1,7 +1,8 @@
-//! The mark of each text of an event. A text that is in none of these lists reaches no reader, and
-//! a test names it.
+//! The mark of each text of an event, which says who may read it. A text that is in none of these
+//! lists is hidden from all readers, and a test reports it.
 //!
-//! A mark does not show an event: the reader's rights decide first which events are returned.
+//! A mark does not make an event visible: the reader's rights decide first which events are
+//! returned.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -265,7 +266,7 @@ const FOR_VIEWERS: &[&str] = &[
     "VpsNetwork.bridge",
 ];
 
-/// What a reader could use elsewhere. A check's command line may hold a password.
+/// Texts that a reader could use elsewhere. A health check's command line may hold a password.
 const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file", "ServiceCheck.Command"];
 
 /// URLs that may hold a key. Old events hold them unencrypted.
@@ -298,7 +299,7 @@ static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
 });
 
 impl TextLocation {
-    /// Who may read the text here; `None`: no reader.
+    /// Who may read the text at this location; `None` means no reader.
     pub fn mark(self) -> Option<Mark> {
         let Self { owner, variant, field } = self;
         let names = if variant.is_empty() { [owner, field, ""] } else { [owner, variant, field] };

@@ -1,5 +1,5 @@
-//! Finds every text of an event by standing between the event and its encoder. So no list of
-//! fields can miss one.
+//! Finds every text of an event by wrapping its serializer. No list of fields is needed, so no text
+//! can be missed.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -27,7 +27,7 @@ impl Display for TextLocation {
     }
 }
 
-/// Gives the text that takes the place of one; `None` keeps it.
+/// Returns the replacement for a text; `None` keeps the text.
 pub type Rewrite<'a> = &'a dyn Fn(TextLocation, &[u8]) -> Option<String>;
 
 /// A value, an encoder or a part of an encoder through which each text is rewritten.

@@ -89,7 +89,7 @@ impl Lost {
         Ok(lost)
     }
 
-    /// Counts a file's bytes from a block on, and reads the intact headers there.
+    /// Counts a file's bytes from offset `from` on, and reads the intact headers there.
     fn count<F: DiskFile>(&mut self, file: &F, from: u64) -> Result<(), DiskError> {
         let end = used_until(file, from)?;
         self.bytes = self.bytes.saturating_add(end.saturating_sub(from));

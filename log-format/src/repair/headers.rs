@@ -8,7 +8,7 @@ use crate::wal::file_header::FileHeader;
 use crate::wal::walk::Tail;
 use crate::wal::{BLOCK, BLOCK_BYTES, ConfState, WalIdentity, Walk, names};
 
-/// A batch header's 80 bytes, from the sector it was read from.
+/// Restores a batch header's 80 bytes from its damaged sector.
 pub(super) fn batch_header<F: DiskFile>(tail: &Tail<F>, sector: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
     let Some(bytes) = sector.get(..BATCH_HEADER) else {
         return Ok(None);
@@ -39,7 +39,7 @@ pub(super) fn batch_header<F: DiskFile>(tail: &Tail<F>, sector: &[u8]) -> Result
     }
 }
 
-/// A file's first block. `walk` covers the files before it, if there are any.
+/// Restores a file's first block. `walk` covers the files before it, if there are any.
 pub(super) fn file_header<D: Disk>(
     disk: &D,
     damage: &Damage,
@@ -84,8 +84,8 @@ fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
     }
 }
 
-/// The header that the file must have, if its own checksum agrees. The time, and without a batch
-/// the nonce, are only in the damaged block.
+/// Derives the header that the file must have, and returns it if the stored checksum matches. The
+/// time, and without a batch the nonce, can only be read from the damaged block.
 fn derived<F>(
     walk: &Walk<F>,
     block: &[u8],
@@ -109,7 +109,7 @@ fn derived<F>(
     (header.encode().get(checksum.clone()) == block.get(checksum)).then_some(header)
 }
 
-/// Bytes of the longest header.
+/// The length of the longest header in bytes.
 fn longest() -> usize {
     let hosts = (0..ConfState::MAX_MEMBERS as u64).map(crate::ids::HostId::new);
     FileHeader::length(&ConfState::new(hosts, []))

@@ -48,7 +48,7 @@ impl<D: Disk> Spool<D> {
         for number in numbers {
             spool.adopt(number, &mut found, &mut unusable)?;
         }
-        if spool.is_end_said().map_err(disk_error)? {
+        if spool.record_loss_at_end().map_err(disk_error)? {
             unusable.iter().try_for_each(|path| spool.disk.remove(path)).map_err(disk_error)?;
         }
         spool.disk.sync_dir(&spool.directory).map_err(disk_error)?;
@@ -147,7 +147,7 @@ impl<D: Disk> Spool<D> {
 
     /// Durably records a loss of unknown size at a damaged end. Returns whether every loss is
     /// recorded: on a full disk it is not, and the next start finds it again.
-    fn is_end_said(&mut self) -> Result<bool, DiskError> {
+    fn record_loss_at_end(&mut self) -> Result<bool, DiskError> {
         #[cfg(bug = "spool_loss_unsaid")]
         if crate::planted::is_on("spool_loss_unsaid") {
             return Ok(true);

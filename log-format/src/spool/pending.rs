@@ -14,7 +14,7 @@ use crate::wal::file_header::FileHeader;
 /// error there are no more.
 pub struct Pending<F> {
     from: OriginSequence,
-    /// The last record when this began.
+    /// The last record at the time when the iteration began.
     until: Mark,
     /// The last record that was returned, or that came before according to the files.
     seen: Option<Mark>,

@@ -13,7 +13,8 @@ pub(crate) const RECORD_HEADER: usize = 32;
 const ACTION: u8 = 1;
 const OBSERVATION: u8 = 2;
 const FILLER: u8 = 3;
-/// Contents of a filler: enough bits that no single one matters.
+/// The contents of a filler record. It has many set bits, so that one flipped bit cannot make a
+/// sector look unwritten.
 const FILLER_BYTES: [u8; 8] = [0xff; 8];
 
 /// A record and its ordinal among all records ever spooled.

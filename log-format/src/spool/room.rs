@@ -65,8 +65,8 @@ impl<D: Disk> Spool<D> {
         Ok(segment::runs(&observations))
     }
 
-    /// Without space nothing has changed, and the spool continues; after any other error the disk's
-    /// contents are unknown.
+    /// Converts a write error. On a full disk nothing has changed, and the spool continues; after
+    /// any other error the disk's contents are unknown.
     fn not_written(&mut self, source: DiskError) -> SpoolError {
         if source.is_full() { SpoolError::NoFile { source } } else { self.poison(source) }
     }
@@ -115,7 +115,7 @@ impl<D: Disk> Spool<D> {
     }
 }
 
-/// A file's actions, and its observations.
+/// Splits a file's records into actions and observations.
 fn part<F: DiskFile>(segment: &Segment<F>) -> Result<(Vec<Numbered>, Vec<Numbered>), DiskError> {
     let mut actions = Vec::new();
     let mut observations = Vec::new();

@@ -53,9 +53,9 @@ pub(super) fn before(header: &FileHeader) -> Mark {
 /// A file with its header, or why it has none.
 pub(super) enum Opened<F> {
     Sound(Arc<F>, FileHeader),
-    /// It cannot be read now; the next start may succeed.
+    /// The file cannot be read now; the next start may succeed.
     Unread(SpoolDamage),
-    /// It is not a file of a spool.
+    /// The file is not a valid spool file.
     Damaged(SpoolDamage),
 }
 

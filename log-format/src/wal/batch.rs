@@ -32,7 +32,7 @@ pub(crate) struct BatchHeader {
     pub(crate) last: LogIndex,
     /// Records: the entries, then the members if they changed, then a filler if one was needed.
     pub(crate) count: u32,
-    /// None is defined yet; a newer version may set one.
+    /// No flag is defined yet; a newer version may set one.
     pub(crate) flags: u16,
     /// Sectors of the whole batch, padding included, that were written as zeros.
     pub(crate) zero_sectors: u16,
@@ -188,7 +188,7 @@ pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
     0 < start && last.iter().map(|byte| byte.count_ones()).sum::<u32>() == 1
 }
 
-/// Writes the header of an encoded batch that now has its place.
+/// Writes the header of an encoded batch, once its file and number are known.
 pub(crate) fn seal(bytes: &mut [u8], header: &mut BatchHeader, nonce: u64, number: BatchNumber) {
     header.nonce = nonce;
     header.number = number;

@@ -70,7 +70,7 @@ pub enum ReadError {
     Compacted {
         /// The entry asked for.
         index: LogIndex,
-        /// The first that is held.
+        /// The first entry that the log still has.
         first: LogIndex,
     },
     /// The entries are not written yet.
@@ -78,7 +78,7 @@ pub enum ReadError {
     Unavailable {
         /// The entry asked for.
         index: LogIndex,
-        /// The last that is held.
+        /// The log's last entry.
         last: LogIndex,
     },
     /// The disk returned other bytes than were written.
@@ -95,13 +95,12 @@ pub enum ReadError {
         #[source]
         source: ContentError,
     },
-    /// The chapter that holds them cannot be read.
+    /// The chapter with the entries cannot be read.
     #[error("read entries of a chapter")]
     Chapter {
         #[source]
         source: Box<ChapterError>,
     },
-    /// The disk failed.
     #[error("read entries of the log")]
     Disk {
         #[source]

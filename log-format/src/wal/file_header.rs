@@ -53,7 +53,7 @@ impl FileHeader {
         self.encode_as(FILE_MAGIC)
     }
 
-    /// The header of a family of files as one block.
+    /// Encodes the header as one block, with the magic of the log or of the spool.
     pub(crate) fn encode_as(&self, magic: [u8; 8]) -> Vec<u8> {
         let Self {
             identity,
@@ -94,7 +94,7 @@ impl FileHeader {
         Self::read_as(block, FILE_MAGIC)
     }
 
-    /// Reads the first block of a family's file.
+    /// Reads the first block of a file with this magic.
     pub(crate) fn read_as(block: &[u8], magic: [u8; 8]) -> Result<Self, HeaderError> {
         let header = Self::read_front_as(block, magic)?;
         let used = FIXED + record::conf_state_bytes(&header.conf_state);

@@ -10,7 +10,7 @@ use super::types::Batch;
 use crate::entry::LogPosition;
 use crate::ids::{BatchNumber, LogIndex, Term, WalSequence};
 
-/// The entries of one batch that still count.
+/// The entries of one batch that have not been replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) first: LogIndex,

@@ -21,11 +21,11 @@ const KIND_CONF_CHANGE_V2: u8 = 3;
 const KIND_CONF_STATE: u8 = 4;
 const KIND_FILLER: u8 = 5;
 
-/// Contents of a filler record: enough bits that no single one matters.
+/// The contents of a filler record. It has many set bits, so that one flipped bit cannot make a
+/// sector look unwritten.
 const FILLER: [u8; 8] = [0xff; 8];
 pub(crate) const FILLER_BYTES: usize = RECORD_HEADER + FILLER.len();
 
-/// What a record is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Record<'a> {
     Entry(EntryView<'a>),
@@ -56,13 +56,13 @@ pub enum ContentError {
     /// Bytes are missing.
     #[error("record {ordinal} is cut short")]
     Short {
-        /// Which record of the batch.
+        /// The record's position in the batch.
         ordinal: u32,
     },
     /// A record kind of a newer version.
     #[error("record {ordinal} has unknown kind {kind}; a newer version of palisade wrote it")]
     Kind {
-        /// Which record of the batch.
+        /// The record's position in the batch.
         ordinal: u32,
         /// The byte found.
         kind: u8,
@@ -70,16 +70,15 @@ pub enum ContentError {
     /// A member list that cannot be read.
     #[error("record {ordinal} is not a sorted list of members")]
     Members {
-        /// Which record of the batch.
+        /// The record's position in the batch.
         ordinal: u32,
     },
     /// The indexes are not those of the header.
     #[error("record {ordinal} has index {found}, expected {expected}")]
     Index {
-        /// Which record of the batch.
+        /// The record's position in the batch.
         ordinal: u32,
         found: LogIndex,
-        /// The index due.
         expected: LogIndex,
     },
     /// The records do not fill the batch as its header says.

@@ -48,7 +48,7 @@ pub(crate) struct Spares<D: Disk> {
     /// Bytes of the next spare that is begun.
     file_bytes: u64,
     when_full: WhenFull,
-    /// Zeroed files with their bytes.
+    /// The zeroed files, with their sizes.
     ready: VecDeque<(PathBuf, u64)>,
     making: Option<SpareInProgress<D::File>>,
     retired: VecDeque<Retired<D::File>>,
@@ -93,7 +93,7 @@ struct SpareInProgress<F> {
 /// A retired log file that is to be zeroed.
 struct Retired<F> {
     file: Arc<F>,
-    /// Its number as a spare.
+    /// The file's number as a spare.
     number: u64,
     bytes: u64,
 }

@@ -13,7 +13,6 @@ use crate::time::Timestamp;
 pub struct WalIdentity {
     pub cluster: ClusterId,
     pub host: HostId,
-    /// The host's incarnation.
     pub incarnation: Incarnation,
 }
 
@@ -29,7 +28,7 @@ impl fmt::Display for WalIdentity {
 pub struct HardState {
     /// The newest term seen.
     pub term: Term,
-    /// The host that it voted for in that term.
+    /// The host that this member voted for in that term.
     pub vote: Option<HostId>,
     /// The highest index known to be committed.
     pub commit: LogIndex,
@@ -44,7 +43,6 @@ pub struct Batch<'a> {
     pub entries: &'a [LogEntry],
     /// The members, if they changed since the previous batch.
     pub conf_state: Option<&'a ConfState>,
-    /// Whether it may be delayed.
     pub durability: Durability,
 }
 
@@ -62,7 +60,7 @@ pub enum Durability {
 /// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Appended {
-    /// It is durable under this number.
+    /// The batch is durable under this number.
     Durable(BatchNumber),
     /// Only the commit index moved: the next batch carries it.
     Waiting,
@@ -106,7 +104,7 @@ pub struct FileStamp {
     /// A random number that every batch of the file repeats, so that stray bytes of another file
     /// are recognised.
     pub nonce: u64,
-    /// The time, for administrators only.
+    /// The creation time, for administrators only.
     pub created_at: Timestamp,
 }
 
@@ -118,7 +116,7 @@ pub struct WalSetup {
     /// The log's owner.
     pub identity: WalIdentity,
     pub options: WalOptions,
-    /// Stamps for its files.
+    /// Supplies the nonce and time for each new file.
     pub stamps: Stamps,
 }
 
@@ -137,11 +135,10 @@ pub struct Recovered {
     pub ended: TailEnd,
 }
 
-/// A place between or after batches that was not zero as it must be: bit rot outside of any batch.
+/// A range between or after batches that should be zero but is not: bit rot outside any batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Stray {
     pub file: PathBuf,
-    /// Where the place begins.
     pub offset: u64,
     pub length: u64,
 }
@@ -163,7 +160,7 @@ pub enum TailEnd {
         file: WalSequence,
         /// Where the batch began.
         offset: u64,
-        /// Its number, which the next batch gets.
+        /// The torn batch's number, which the next batch reuses.
         batch: BatchNumber,
         /// Nonzero bytes that were zeroed.
         zeroed_bytes: u64,

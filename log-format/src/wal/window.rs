@@ -21,7 +21,6 @@ impl<F: DiskFile> Window<F> {
         Ok(Self { file, length, start: 0, bytes: Vec::new() })
     }
 
-    /// The file's length.
     pub(crate) fn length(&self) -> u64 {
         self.length
     }

@@ -85,7 +85,8 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
             let damage = chapter::damage(&disk, data(), &seal).unwrap().map(|damage| damage.parts);
             if let Some(part) = part {
                 assert_eq!(damage, Some(vec![part]), "{name}, byte {at}");
-                // A bit of a compressed file may mean nothing: then it still holds what was sealed.
+                // A flipped bit in a compressed file may have no effect, so that the file still
+                // matches its seal.
                 if !chapter::note_again(&disk, data(), &seal, None).unwrap() {
                     stage(&disk, &sound, part);
                 }

@@ -1,5 +1,5 @@
 //! Envelopes of random events: they decode to what was encoded, and no damage makes a decoder panic
-//! or lie.
+//! or misread them.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -40,8 +40,8 @@ proptest! {
             bytes[bit / 8] ^= 1 << (bit % 8);
         }
         bytes.extend(more);
-        // Damage may still be an envelope, of the same length or a shorter form of it: its checksum
-        // lies a layer below.
+        // Damaged bytes may still decode, at the same length or a shorter one, since the checksum
+        // is in the layer below.
         if let Ok(decoded) = Envelope::decode(&bytes) {
             prop_assert!(decoded.encode().unwrap().len() <= bytes.len());
         }

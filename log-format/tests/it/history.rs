@@ -120,7 +120,7 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
     let attack = chapter::directory_of(data(), seal.chapter).join("attack.zst");
     let length = host.disk.contents(&attack).unwrap().len() as u64;
     let free = || host.disk.space(data()).unwrap().free;
-    // One stands in the middle of the chapter, one at its end.
+    // One reader stops in the middle of the chapter, the other at its end.
     let middle = host.history();
     let end = host.history();
     assert_eq!(told(&middle, 1, 2), host.written[..1]);
@@ -153,14 +153,14 @@ fn chapters_are_erased_as_the_log_says() {
     let two = host.seal(Some(&one), 12);
     let problems = host.verify().problems;
     assert!(problems.is_empty(), "{problems:?}");
-    // There is no order to erase it.
+    // The log has no order to erase the chapter.
     chapter::erase(&*host.disk, data(), one.chapter).unwrap();
     let problems = host.verify().problems;
     assert!(
         matches!(problems[..], [Problem::ErasedUnordered { chapter }] if chapter == one.chapter),
         "{problems:?}"
     );
-    // There is an order for it; that of the next one was not carried out.
+    // The log orders this chapter's erasure. The order for the next one was not carried out.
     let cut = RetentionCut { chapter: two.chapter, last: two.last.index, by: Actor::System };
     host.record(Event::Chapter(ChapterEvent::Erased(cut)));
     let problems = host.verify().problems;

@@ -32,7 +32,7 @@ struct Step {
     has_members: bool,
 }
 
-/// What must be found again.
+/// The state that recovery must find.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Model {
     entries: Vec<LogEntry>,
@@ -203,7 +203,7 @@ proptest! {
     }
 }
 
-/// What is left of a log is the end of what was written.
+/// Checks that the remaining entries are a suffix of what was written.
 fn check_suffix(reader: &WalReader<MemoryDisk>, model: &Model) -> Result<(), TestCaseError> {
     let base = reader.base();
     let (gone, kept) = model.entries.split_at(usize::try_from(base.index.get()).expect("small"));

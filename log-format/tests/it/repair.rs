@@ -122,7 +122,7 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     assert!(refused.contains("acknowledged entries are damaged and nothing was changed"), "{refused}");
     assert!(refused.contains("let it join as a new host"), "{refused}");
 
-    // Two bytes of the oldest file's header: it begins with members that stand nowhere else.
+    // Damage two bytes of the oldest file's header, whose members are recorded nowhere else.
     let log = Log::new();
     log.disk.overwrite(&log.files[0], 90, &[0xaa, 0xbb]);
     assert!(matches!(repair::find(&*log.disk, data(), &identity()), Err(RecoverError::Corrupt(_))));
@@ -163,7 +163,7 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     assert!(before[at..].starts_with(&kept) && !kept.is_empty());
     let (mut wal, recovered) = log.open().expect("open the log");
     assert_eq!((recovered.last.index, recovered.hard_state.commit), (LogIndex::new(2), LogIndex::new(2)));
-    // It stays until all that it names is erased.
+    // The copy stays until all entries that it names are erased.
     let is_there = |copy: &PathBuf| log.disk.contents(copy).is_some();
     wal.leave_behind(LogIndex::new(2)).expect("leave behind");
     assert!(is_there(cut));

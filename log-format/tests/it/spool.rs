@@ -237,7 +237,7 @@ fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
     spool.append(&[record(2, 5_000, true)]).unwrap_err();
     drop(spool);
     disk.kill();
-    // The batch is visible, and the kernel takes it for written.
+    // The batch is visible, and the kernel considers it written.
     let (mut spool, found) = open(&disk);
     assert_eq!(found.last, Some(OriginSequence::new(2)));
     spool.append(&[record(3, 10, true)]).unwrap();
@@ -297,8 +297,8 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
         second.append(&[record(number(2, next), 10, true)]).unwrap();
     }
     drop(second);
-    // Neither the file that says the first loss nor the one behind it can be read: nothing is known
-    // of where the ordinals were.
+    // Neither the file that records the first loss nor the next one can be read, so the last
+    // ordinals are unknown.
     spoil(&disk, 0, 0, Defect::Lost);
     spoil(&disk, 1, 0, Defect::Unreadable { times: 2 });
     start(&disk, 3).append(&[record(number(3, 1), 10, true)]).unwrap();
@@ -542,7 +542,7 @@ fn kept(items: &[SpoolItem]) -> Vec<u64> {
     records(items).iter().map(|record| record.sequence.get()).collect()
 }
 
-/// No record is another than was written.
+/// Checks that every record equals the one that was written.
 fn check_records(items: &[SpoolItem]) {
     for found in records(items) {
         let is_action = found.priority == Priority::Action;

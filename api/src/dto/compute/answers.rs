@@ -1,5 +1,6 @@
-//! The answers to the overview's four questions. A yes needs evidence. Troubles are weighed as
-//! shares, since a large provider always has a customer with a wrong password or a bad line.
+//! Rates the overview's four subjects: phones, hosts, backups and alerts. A good rating needs
+//! evidence. Problems are measured as percentages, since a large provider always has a customer
+//! with a wrong password or a bad line.
 
 use std::collections::BTreeSet;
 

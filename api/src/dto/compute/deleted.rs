@@ -1,4 +1,4 @@
-//! Deleted servers and removed customers that can come back.
+//! API responses about deleted servers and removed customers that can still be restored.
 
 use api_types::Time;
 use api_types::compute::{DeletedServer, RemovedCustomer};

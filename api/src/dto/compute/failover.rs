@@ -56,7 +56,7 @@ impl ComputeView<'_> {
         })
     }
 
-    /// When the lease of a server ends whose host or engine service is down.
+    /// When a server's lease ends, if its host or the host's engine service is down.
     fn failover_time(self, server: &Server) -> Option<Timestamp> {
         let since = self.compute.down_since(server.place.host)?;
         if !self.compute.has_lease(server) { return None; }

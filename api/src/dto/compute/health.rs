@@ -1,4 +1,4 @@
-//! What is wrong with each server, cheaply enough to sort all of them by it, and the sums of that.
+//! Finds each server's problems, cheaply enough to sort all servers by them, and sums them up.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ pub(crate) struct ServerRow<'a> {
     pub(crate) server: &'a Server,
     pub(crate) state: ServerState,
     pub(crate) service: Option<&'a Service>,
-    /// The worst first.
+    /// Sorted with the worst first.
     pub(crate) troubles: Vec<ServerTrouble>,
     /// The time of the newest data that another host or a site has.
     pub(crate) copied_at: Option<Timestamp>,

@@ -93,7 +93,8 @@ impl ComputeView<'_> {
         hosts_for_servers(self.views).map(shown).collect()
     }
 
-    /// Until all hosts have reported on its bridge, a network may yet turn out to have a gateway.
+    /// How a network is fenced. Until all hosts have reported on its bridge, the network may still
+    /// turn out to have a gateway.
     fn network_fence(self, network: &event::ServerNetwork) -> Fence {
         match self.compute.is_own(network).is_none() || self.compute.has_single_gateway(network) {
             true => self.compute.network_fence(network).name().into(),

@@ -1,4 +1,4 @@
-//! The overview's four answers, and what each host carries.
+//! API responses for the overview: the cluster's condition and each host's load.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ impl ComputeView<'_> {
     pub(crate) fn overview(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Overview {
         let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| sees(rights, server));
         let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.outcomes).copied(), cluster);
-        // The gaps about the death of a host come first.
+        // `GapKind` is ordered so that the gaps that matter when a host fails come first.
         let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
         let Readiness { hosts, backups, alerts, gaps, defaults, .. } =
             self.shown_readiness(found, cluster, rights);

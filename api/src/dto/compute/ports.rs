@@ -12,15 +12,15 @@ use projections::plan::inbound::sip_ports;
 
 use super::ComputeView;
 
-/// The most ports that an answer lists. A scanner tries thousands.
+/// The maximum number of ports in a response. A scanner tries thousands.
 const MAX_PORTS: usize = 64;
-/// The most addresses that an answer names for a port, both of the answered and of the refused.
+/// The maximum number of addresses listed for a port, for answered and refused ones each.
 const MAX_VISITORS: usize = 16;
 /// RTP is let through on UDP ports from this one upwards.
 const FIRST_AUDIO_PORT: u16 = 1_024;
 
 impl ComputeView<'_> {
-    /// Whether a forward leads to a closed port that serves no calls, as far as its number tells.
+    /// Whether a port forward leads to a closed port that, judging by its number, serves no calls.
     pub(super) fn leads_to_closed_port(self, server: &Server, forward: Forward) -> bool {
         let port = forward.to_port;
         let sip = sip_ports(&self.views.settings.current().sip_ports, &server.profile);

@@ -1,4 +1,5 @@
-//! The answer to "would we survive?", the defaults, and a server's own settings for its safety.
+//! API responses about readiness for a host's failure, and about safety settings and their
+//! defaults.
 
 use api_types::Time;
 use api_types::compute::{
@@ -15,7 +16,7 @@ use projections::readiness::{
 
 use super::ComputeView;
 
-/// Whether a caller may know of a server.
+/// Whether a caller may see a server.
 pub(crate) fn sees(rights: &Rights, server: &Server) -> bool {
     rights.has(Privilege::ServerRead) && rights.reaches(&server.profile.customer)
 }

@@ -140,7 +140,7 @@ impl ComputeView<'_> {
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
         let ended = run.tally.rate.map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
         let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
-        // Copies run side by side, and the largest one says most about the link.
+        // Transfers run in parallel, and the largest one measures the link best.
         let live = live.max_by_key(|(bytes, _)| *bytes);
         let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|maker| maker.get() == point.get()));
         Run {

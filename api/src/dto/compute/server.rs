@@ -135,7 +135,7 @@ impl ComputeView<'_> {
         Some(ServerEndings { last_output: Vec::new(), ..endings })
     }
 
-    /// A server that is off the network answers only its own host.
+    /// The state of a server's telephone service. Off the network, it answers only its own host.
     fn service(self, server: &decide::Server, state: &ServerState) -> Service {
         let mut service =
             self.health_if_on(server).map(|seen| seen.service.clone()).unwrap_or_default();

@@ -8,7 +8,7 @@ use super::ComputeView;
 use crate::ports::{ServerCondition, ServerHealth};
 
 impl<'a> ComputeView<'a> {
-    /// What a server's host has last seen of it.
+    /// The latest health report on a server from its host.
     pub(crate) fn health_of(self, server: &decide::Server) -> Option<&'a ServerHealth> {
         let (_, report) = self.health.iter().find(|(host, _)| *host == server.place.host)?;
         report.servers.get(&server.id.to_string())
@@ -19,7 +19,7 @@ impl<'a> ComputeView<'a> {
         if server.is_on { self.health_of(server) } else { None }
     }
 
-    /// Why a server that runs on a host which answers is off the network.
+    /// Why a server is off the network although it runs and its host is reachable.
     pub(crate) fn off_network(self, server: &decide::Server) -> Option<OffNetwork> {
         let seen = self.health_of(server).filter(|seen| seen.log_since == server.condition.1);
         off_network(self.compute, server, seen.and_then(|seen| seen.connection))

@@ -126,7 +126,7 @@ impl<'a> ComputeView<'a> {
         networks
     }
 
-    /// The recovery points that this cluster keeps of a source.
+    /// The recovery points that this cluster keeps for a source cluster.
     pub(crate) fn points_of_source(self, source: &str, policy: &SourcePolicy) -> SitePoints {
         let of_server = |(server, _): (ServerId, _)| self.compute.held_points(server, policy);
         let mut held = Vec::from_iter(self.compute.servers_of_source(source).flat_map(of_server));
@@ -145,7 +145,7 @@ impl<'a> ComputeView<'a> {
         SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }
     }
 
-    /// The recovery points that a target says it keeps of this cluster.
+    /// The recovery points of this cluster's servers that a target site reports.
     pub(crate) fn points_at_target(self, target: &str, inventory: SiteInventory) -> SitePoints {
         let SiteInventory { quota_bytes, used_bytes, mut points } = inventory;
         points.sort_by_key(|point| point.taken_at);

@@ -113,7 +113,7 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    /// The recovery point or the backup that a task of a run has made.
+    /// The recovery point or backup that a scheduled job's task has made.
     fn point_made_by(self, task: &decide::Task) -> Option<&'a event::RecoveryPoint> {
         task.run().and_then(|_| match task.repository {
             Some(_) => self.compute.points_of(task.server()?).iter().find(|point| point.id == task.point()),
@@ -143,8 +143,8 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    /// How many phones are back: the count in the log, or the host's live count while the task
-    /// waits.
+    /// How many phones have registered again: the count in the log, or the host's live count while
+    /// the task waits for them.
     pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
         let so_far = || {
             let server = self.compute.server(task.server()?)?;

@@ -1,4 +1,4 @@
-//! API responses about what the removal of a host would concern.
+//! API responses about what still depends on a host that is to be removed.
 
 use std::collections::BTreeMap;
 

@@ -31,7 +31,8 @@ impl ComputeView<'_> {
         }
     }
 
-    /// Only the servers that can call abroad right now count.
+    /// The servers that are open to toll fraud. Only those that can call abroad right now are
+    /// listed.
     pub(super) fn open_to_fraud(self, sees: impl Fn(&Server) -> bool) -> Vec<OpenToFraud> {
         let may_call = |server: &&Server| {
             let has_trunks = !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;

@@ -12,7 +12,7 @@ const KIB_SECONDS_A_GIB_HOUR: f64 = 1_048_576.0 * 3_600.0;
 fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> UsageRow {
     let served = Duration::from_millis(usage.running_millis).saturating_sub(down.while_running);
     let customer = book.customer_of(of);
-    // Nine decimals keep the seconds of a small server, and spare a spreadsheet the rest.
+    // Nine decimals resolve a small server's seconds, and are short enough for a spreadsheet.
     let rounded = |amount: u64, unit: f64| (amount as f64 / unit * 1e9).round() / 1e9;
     UsageRow {
         customer: of.customer.clone(),
@@ -61,7 +61,7 @@ fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Op
     Some(usage_row(book, &rows.first()?.subject, usage, down))
 }
 
-/// Takes rows in the order of their customers.
+/// `rows` must be sorted by customer.
 pub(crate) fn with_rows(
     compute: &Compute,
     of: Month, now: Timestamp,

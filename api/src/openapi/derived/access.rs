@@ -1,4 +1,4 @@
-//! The types of whole requests and answers about users, their rights and the audit log.
+//! The request and response bodies about users, their rights and the audit log.
 
 use api_types::List;
 use api_types::access::{

@@ -1,4 +1,4 @@
-//! The types of whole requests and answers about hosts, the log, mail and the licence.
+//! The request and response bodies about hosts, the log, mail and the licence.
 
 use api_types::List;
 use api_types::cluster::*;

@@ -1,4 +1,4 @@
-//! The types of whole requests and answers about servers and customers.
+//! The request and response bodies about servers and customers.
 
 use api_types::{List, compute};
 use schemars::SchemaGenerator;

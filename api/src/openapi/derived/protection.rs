@@ -1,4 +1,4 @@
-//! The types of whole requests and answers about attacks, blocks, lists and their settings.
+//! The request and response bodies about attacks, blocks, lists and their settings.
 
 use api_types::List;
 use api_types::protection::{

@@ -1,5 +1,5 @@
-//! The audit log as a file, written as fast as the client reads it. A file that cannot be completed
-//! ends with a broken connection, so that no client takes a part for the whole.
+//! Exports the audit log as a file, as fast as the client reads it. If the file cannot be
+//! completed, the connection is aborted, so that no client mistakes a partial file for a whole one.
 
 #![expect(clippy::disallowed_methods, reason = "this shell starts one task for each export")]
 
@@ -28,7 +28,7 @@ use crate::routes::call::Call;
 use crate::routes::past;
 
 const LAST_EVENT_ID: &str = "last-event-id";
-/// The pause of a stream that follows the log, which may grow thousands of times a second.
+/// The pause between two reads when following the log, which may grow thousands of times a second.
 const PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Deserialize)]
@@ -163,7 +163,7 @@ impl Export {
         let mut applied = self.app.ports.reads.subscribe();
         self.send(audit::heading(format).into()).await?;
         while query.from <= query.upto {
-            // Entries behind this one may have changed the caller's rights.
+            // Stop at the applied index, since later entries may have changed the caller's rights.
             let upto = query.upto.min(*applied.borrow_and_update());
             let rights = self.rights()?;
             query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);

@@ -12,7 +12,7 @@ use crate::routes::entry_filter::find_subject;
 use crate::routes::past::parse_at;
 use crate::routes::read_context::ReadContext;
 
-/// The names of [`Shared`].
+/// The parameter names of the fields of [`Shared`].
 const NAMES: [&str; 6] = ["user", "q", "since", "until", "result", "automatic"];
 
 #[derive(Deserialize)]

@@ -1,4 +1,4 @@
-//! Routes that take in a pool which another cluster has used, with its servers and their copies.
+//! Routes that adopt a pool which another cluster has used, with its servers and their copies.
 
 use api_types::compute::{
     self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
@@ -74,7 +74,8 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-/// A shared pool is named by its pool in Ceph, as in `storage init`.
+/// Whether a pool is at `path`. For a shared pool, `path` names its Ceph pool, as in `storage
+/// init`.
 fn is_at(pool: &Pool, path: &str) -> bool {
     let in_ceph = if pool.kind == StoreKind::Rbd { pool.location.split_once('/') } else { None };
     pool.location.trim_end_matches('/') == path.trim_end_matches('/')
@@ -131,12 +132,12 @@ struct AdoptionCandidate<'a> {
 }
 
 impl<'a> AdoptionCandidate<'a> {
-    /// The manifest of the volume, or else the newest one.
+    /// The volume's manifest, or else the newest manifest of a copy.
     fn manifest(self) -> Option<&'a Manifest> {
         self.held.copies.iter().rev().find_map(|copy| copy.manifest.as_ref())
     }
 
-    /// The settings that the log has for the server, also if it lists only backups of it.
+    /// The server's settings in the log, even if the log has only backups of the server.
     fn spec_in_log(self) -> Option<&'a ServerSpec> {
         let listed = self.compute.points_of(self.held.server).last().map(|point| &point.profile);
         self.compute.server(self.held.server).map(|server| &server.profile).or(listed)
@@ -188,7 +189,7 @@ impl<'a> AdoptionCandidate<'a> {
         })
     }
 
-    /// The first label of the guest's host name, if that is a name and is free.
+    /// The first label of the guest's host name, if that is a valid and unused server name.
     fn proposed_name(self) -> String {
         let label = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
         let label = label
@@ -201,7 +202,7 @@ impl<'a> AdoptionCandidate<'a> {
         let holds_address =
             self.compute.networks().any(|network| network.range.contains(&recorded.address.addr()));
         HoldingNetwork {
-            // People paste this name into a shell.
+            // Check the name, since users paste it into a shell.
             name: if is_name(&recorded.network.to_ascii_lowercase()) {
                 recorded.network.clone()
             } else {
@@ -313,7 +314,7 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
     )
 }
 
-/// Counts what the log has made of these copies.
+/// Counts how the log has listed these copies.
 fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint]) -> HoldingAdopted {
     let mut listed = HoldingAdopted::default();
     for point in copies.iter().filter_map(|copy| compute.point(copy.server, copy.point, place)) {

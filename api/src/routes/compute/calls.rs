@@ -63,7 +63,7 @@ const MAX_EXPORTED: usize = 10_000;
 /// The longest account, number or Call-ID to look for.
 const MAX_TEXT_BYTES: usize = 256;
 const HOUR_MICROS: u64 = 3_600_000_000;
-/// Two hosts that see a named system have each of its messages within this time.
+/// Two hosts that see the same system record each of its messages at most this far apart.
 const SAME_WITHIN_MICROS: u64 = 150_000;
 
 #[derive(Default, Deserialize)]
@@ -159,7 +159,7 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     let answer = ask(request, Scope { server, system }, question).await?;
     let call = answer.calls.into_iter().next().map(|(_, call)| call);
     let mut messages = answer.messages;
-    // A gap says why the call may exist all the same.
+    // With a gap in the records the call may exist, so "not found" would be wrong.
     if let Some(id) = id && call.is_none() && answer.gaps.is_empty() {
         return Err(Refused::NotFound("call", id).into());
     }

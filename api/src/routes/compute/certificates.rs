@@ -61,7 +61,7 @@ fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
     }
 }
 
-/// `None` if the caller may not see it.
+/// Converts a certificate; `None` if the caller may not see it.
 fn row(certificate: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
     let customer =
         Some(certificate.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|candidate| rights.reaches(candidate))?;

@@ -37,7 +37,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::CustomerEdit),
 ];
 
-/// Whether a removal is to keep nothing. For compatibility, these routes ignore unknown parameters.
+/// Whether the request asks to erase the data too. For compatibility, these routes ignore unknown
+/// parameters.
 pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
     #[derive(Deserialize)]
     struct PurgeQuery {

@@ -137,7 +137,7 @@ pub(super) fn named(mut response: Response, name: &str) -> Response {
 }
 
 /// Streams a session's data as a file with this name. The response waits for the first data, so
-/// that a failure before it, such as a wrong password of a repository, has its reason.
+/// that an early failure, such as a repository's wrong password, can be reported with its reason.
 pub(super) async fn attachment(
     visit: ServerAccess,
     mut session: GuestSession,
@@ -299,7 +299,7 @@ pub(super) async fn next_part(parts: &mut BodyParts) -> Result<Option<Bytes>, Ap
     })
 }
 
-/// Forwards a request's body to the engine service. Returns only if the body is cut short.
+/// Forwards a request's body to the engine service. Returns only if the body is truncated.
 async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
     loop {
         let frames = match next_part(parts).await {

@@ -62,7 +62,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                         None => true,
                     }
             }));
-        // A removed server is known by its outages.
+        // A removed server can still be found through its outages.
         if all.is_empty() {
             living.transpose()?;
         }

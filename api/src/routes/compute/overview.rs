@@ -1,4 +1,4 @@
-//! Routes for the overview's four answers, and for what each host carries.
+//! Routes for the overview: the cluster's condition and each host's load.
 
 use futures_util::future::{join, join_all};
 use log_format::event::Privilege;

@@ -30,7 +30,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::ServerRead).by_customer(),
 ];
 
-/// The most phones that a search takes from one host.
+/// The maximum number of phones that a search fetches from one host.
 const MAX_PHONES_OF_A_HOST: usize = 2_000;
 /// The longest text to search for. No account is longer.
 const MAX_SEARCH_BYTES: usize = 256;
@@ -62,7 +62,8 @@ pub(in crate::routes) struct FetchedHealth {
 }
 
 impl FetchedHealth {
-    /// Asks all hosts: any of them may watch a telephone system that is no server.
+    /// Asks all hosts, since any of them may watch a telephone system outside the cluster's
+    /// servers.
     pub(in crate::routes) async fn of_all(app: &App) -> Self {
         Self { health: fetch_health(app, |_| true).await, staleness: app.ports.reads.cluster().staleness }
     }
@@ -173,7 +174,7 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     })
 }
 
-/// Each host is asked only for the servers and systems that the caller may see.
+/// Builds each host's query, with only the servers and systems that the caller may see.
 fn queries(
     views: &ReadModels,
     rights: &Rights,

@@ -46,7 +46,7 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     context.json(&shown.ok_or(Refused::NotFound("customer", name))?)
 }
 
-/// The quotas that are given.
+/// Parses the quotas that the request sets.
 pub(super) fn parse_quotas(form: PatchCustomer) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
     let PatchCustomer { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles, .. } = form;
     if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {

@@ -1,4 +1,4 @@
-//! Gives root of a running server a new password. The audit log notes that, without the password.
+//! Sets a new root password in a running server. The audit log records that, without the password.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub(in crate::routes) const ROUTES: &[Route] =
 /// Sets the password in a container. Debian's busybox has no `chpasswd`.
 const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf 'root:%s\n' "$word" | chpasswd
     else printf '%s\n' "$word" "$word" | passwd -a sha512 root; fi"#;
-/// How long that may take.
+/// The timeout for setting the password.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn set_password(mut call: Call) -> Result<Response, ApiError> {

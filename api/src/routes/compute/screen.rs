@@ -1,5 +1,5 @@
-//! The screen of a virtual machine. The binary messages of its WebSocket carry the protocol of VNC,
-//! as noVNC expects. An error is the reason with which the host closes it.
+//! The screen of a virtual machine. Its WebSocket carries the VNC protocol in binary messages, as
+//! noVNC expects. An error is sent as the WebSocket's close reason.
 
 use engine_protocol::session::{Frame, SessionRequest};
 use futures_util::stream::{SplitSink, SplitStream};

@@ -218,7 +218,8 @@ fn parse_own_rules(form: ServerProtection) -> Result<OwnRules, ApiError> {
     Ok(OwnRules { modes, bad_registrations_per_minute: form.bad_registrations_per_minute })
 }
 
-/// A server whose data exceeds its limit can write no more. Only its host knows how much it has.
+/// Refuses a disk limit below the server's current data, since it could then write nothing. Only
+/// its host knows the amount.
 async fn refuse_disk_below_data(call: &mut Call, id: ServerId, wanted: Option<u64>) -> Result<(), ApiError> {
     let Some(wanted) = wanted.filter(|bytes| 0 < *bytes) else { return Ok(()) };
     let shrinks = |server: &&Server| {
@@ -237,7 +238,7 @@ async fn refuse_disk_below_data(call: &mut Call, id: ServerId, wanted: Option<u6
     Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", format_bytes(wanted))))
 }
 
-/// The bytes that a server has now. Its host counts them in the background once it is asked.
+/// The size of a server's data in bytes. Its host starts to count in the background when asked.
 #[expect(clippy::disallowed_methods, reason = "it pauses between two questions to a host")]
 async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: ServerId) -> Option<u64> {
     const QUESTIONS: usize = 20;

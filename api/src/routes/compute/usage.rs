@@ -76,7 +76,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let further =
             days.filter(|(day, _)| book.month_for(*day, now) == month).flat_map(|(_, rows)| rows.to_vec());
         let mut rows = book.month_with(month, further);
-        // A name means the last customer who has had it. The provider finds earlier ones in the whole list.
+        // A name refers to the last customer that had it. The provider finds earlier ones in the
+        // unfiltered list.
         let is_seen = |ServerUsage { subject, .. }: &ServerUsage| {
             let name = &subject.customer;
             let ids = [book.customer_of(subject), book.customer_named(name)]

@@ -8,7 +8,7 @@ use serde::de::IgnoredAny;
 /// The prefixes of the forms of user data that cloud-init knows.
 const STARTS: [&str; 7] =
     ["#cloud-", "#!", "#include", "#part-handler", "## template:", "content-type:", "mime-version:"];
-/// The parser's time grows with the square of the open brackets.
+/// The limit on brackets, since the parser's time grows with the square of the open ones.
 const MAX_BRACKETS: usize = 4_096;
 
 /// Why cloud-init could not use this text, and what to do.
@@ -43,7 +43,7 @@ fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
 fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
     let is_false =
         |one: &char| (one.is_whitespace() && *one != ' ') || matches!(one, '\u{200b}' | '\u{feff}');
-    // The indentation of the line that has begun a block of text, in which anything may stand.
+    // The indentation of the line that started a YAML block scalar, which may contain anything.
     let mut block = None;
     (1..).zip(text.lines()).find_map(|(number, line)| {
         let depth = line.len() - line.trim_start_matches(' ').len();

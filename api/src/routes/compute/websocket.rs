@@ -24,7 +24,7 @@ use crate::routes::call::Call;
 
 /// The text that RFC 6455, section 4.2.2, appends to the client's key.
 const WEBSOCKET_KEY_SUFFIX: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// How long a client has to take the last message and close the WebSocket.
+/// How long a client has to receive the last message and close the WebSocket.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) type Socket = WebSocketStream<TokioIo<Upgraded>>;

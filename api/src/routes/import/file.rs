@@ -19,11 +19,11 @@ const MOST_LINES: usize = 1_000_000;
 /// Networks that a host uses for itself and its customers: private, shared and unique local.
 const PRIVATE: [&str; 5] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
 
-/// What a line says about a network. Whatever it leaves out stays as the list has it.
+/// One network from the file. Values that its line omits stay as they are in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FileEntry {
     pub(super) network: IpNet,
-    /// When it expires; `Some(None)`: never.
+    /// When the entry expires; `Some(None)` means never.
     pub(super) until: Option<Option<Timestamp>>,
     pub(super) note: Option<Text>,
 }
@@ -32,7 +32,7 @@ pub(super) struct Options {
     pub(super) list: AddressList,
     pub(super) set: Option<String>,
     pub(super) is_plain: bool,
-    /// Whether private networks and host addresses with a prefix are taken.
+    /// Whether private networks and host addresses with a prefix are imported.
     pub(super) takes_doubtful: bool,
     pub(super) now: Timestamp,
 }
@@ -140,7 +140,7 @@ impl File {
         }
         self.cut_notes += usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
         let note = note.map(Text::note);
-        // Many lines have the same note: it is kept once.
+        // Many lines have the same note, so share it with the previous entry.
         let before = self.entries.last().and_then(|(_, before)| before.note.clone());
         let note = if before == note { before } else { note };
         for network in range.networks() {
@@ -148,8 +148,8 @@ impl File {
         }
     }
 
-    /// Of several lines with one network the first counts. An address can be banned in several
-    /// jails, so a denial gets the latest end.
+    /// Adds an entry. Of several lines with the same network, the first wins. A denial gets the
+    /// latest expiry, since an address can be banned in several fail2ban jails.
     fn take(&mut self, line: usize, entry: FileEntry) {
         let network = entry.network;
         let Some((_, earlier)) = self.seen.get(&network).and_then(|position| self.entries.get_mut(*position))
@@ -169,7 +169,7 @@ impl File {
         leave_out(&mut self.answer, line, LeftOutKind::Repeated, reason);
     }
 
-    /// Why a person must confirm a range; `None` if it needs no confirmation.
+    /// Why the user must confirm a range; `None` if it needs no confirmation.
     fn doubt(&self, range: AddressRange) -> Option<String> {
         let meets =
             |network: &IpNet| self.private.iter().any(|other_network| other_network.contains(network) || network.contains(other_network));

@@ -10,14 +10,14 @@ use crate::disk::SECTOR;
 /// A sector's defect, until it is rewritten.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Defect {
-    /// One of its bits is flipped.
+    /// One bit of the sector is flipped.
     Flipped {
         /// The bit, counted from the sector's first.
         bit: u16,
     },
-    /// It reads as zeros.
+    /// The sector reads as zeros.
     Lost,
-    /// Reading it fails this many times, then succeeds again.
+    /// Reads of the sector fail a number of times, and then succeed again.
     Unreadable {
         times: u32,
     },
@@ -27,7 +27,7 @@ pub enum Defect {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Defects {
     of: BTreeMap<u64, BTreeMap<usize, Defect>>,
-    /// Whether reads ignore them at the moment.
+    /// Whether reads currently ignore the defects.
     are_hidden: bool,
 }
 

@@ -78,7 +78,7 @@ fn opening_the_log_makes_a_batch_durable_whose_sync_failed() {
     append(&mut wal, 1, &[entry(2, 1, 5_000)]).unwrap_err();
     drop(wal);
     disk.kill();
-    // The batch is visible, and the kernel takes it for written.
+    // The batch is visible, and the kernel considers it written.
     let (wal, recovered) = open(&disk).unwrap();
     assert_eq!(recovered.last, position(2, 1));
     drop(wal);

@@ -72,7 +72,7 @@ fn a_retired_file_is_zeroed_completely_once_it_has_no_reader() {
     let held = wal.index_mut().oldest().unwrap();
     wal.retire(LogIndex::new(7)).unwrap();
     while wal.prepare_spare().unwrap() == SpareProgress::Working {}
-    // The one that is held could not be zeroed, and there are spares enough without it.
+    // The file that a reader has open could not be zeroed, and there are enough spares without it.
     let mut block = [0; 80];
     held.read_at(BLOCK_BYTES, &mut block).unwrap();
     assert!(block.starts_with(b"WBAT"));

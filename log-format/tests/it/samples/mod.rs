@@ -32,7 +32,7 @@ pub(crate) struct Sample {
     pub(crate) text: String,
 }
 
-/// Where the sample log lies on its disk.
+/// The sample log's data directory.
 pub(crate) const DATA: &str = "/data";
 /// The sample log's only file.
 pub(crate) const LOG_FILE: &str = "/data/wal/0000000000000001.wal";
@@ -172,7 +172,6 @@ pub(crate) fn log() -> MemoryDisk {
     disk
 }
 
-/// Whose log the sample log is.
 pub(crate) fn identity() -> WalIdentity {
     WalIdentity {
         cluster: ClusterId::new([0x77; 16]),

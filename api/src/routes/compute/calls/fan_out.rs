@@ -29,7 +29,7 @@ const RECORD_LASTS: Duration = Duration::from_secs(600);
 /// The maximum number of remembered reads. Further ones are recorded each time.
 const MAX_READINGS: usize = 16_384;
 
-/// The most calls that a host is asked for at once.
+/// The maximum number of calls requested from a host at once.
 const MAX_ASKED: usize = 201;
 
 /// The system that a request names. If both fields are `None`, it means all that the caller may
@@ -128,7 +128,7 @@ pub(super) async fn ask(
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let mut systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
     if matches!(question, CallQuestion::Account(..) | CallQuestion::Quality { .. }) {
-        // The accounts and offices of two owners have nothing to do with each other.
+        // Use only one system, since accounts and offices of different owners must not be mixed.
         systems.truncate(1);
     }
     let mut all = gather(&app, call.rights()?, &systems, &question).await;
@@ -149,7 +149,7 @@ pub(super) async fn ask(
     record(call, read, has_messages).await.map(|()| all)
 }
 
-/// A long list is asked for in pages.
+/// Collects the hosts' replies. A long list is fetched in pages.
 async fn gather(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
     let CallQuestion::List(filter) = question else { return ask_hosts(app, rights, systems, question).await };
     let mut page = filter.clone();
@@ -207,7 +207,8 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
     }
 }
 
-/// A former owner does not learn what the next one calls the server.
+/// The server's name for this caller. A former owner must not learn the name that the next one
+/// gave.
 fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
     let present = views.compute.server(id).filter(|server| rights.reaches(&server.profile.customer));
     let former =
@@ -227,7 +228,8 @@ fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterat
     all.into_iter()
 }
 
-/// Several hosts may see the traffic of one named system, and have copies of a server's calls.
+/// Merges the hosts' replies. They may overlap, since several hosts may see one system's traffic or
+/// have copies of a server's calls.
 fn merge(
     views: &ReadModels,
     rights: &Rights,
@@ -323,7 +325,8 @@ async fn record(
     if systems.is_empty() {
         return Ok(());
     }
-    // A page of another site can make a browser send a GET, and a repeated key must be recorded again.
+    // Another site can make a browser send a GET, so check the origin. A request that repeats an
+    // idempotency key must be recorded again.
     check_origin(&call.request.headers, app.auth.cookie())?;
     call.charge_audit_record()?;
     call.hide_body()?;

@@ -1,4 +1,4 @@
-//! How long calls are kept, and what toll fraud leads to.
+//! Routes for the retention of call records and the protection from toll fraud.
 
 use api_types::compute::{CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings};
 use http::StatusCode;
