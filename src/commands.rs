@@ -241,7 +241,8 @@ enum Command {
     Manual(manual::Manual),
 }
 
-/// `allow` shares its options with `deny`, but allowing locks out no caller.
+/// Adapts the `import` command for `allow`. It shares its options with `deny`, but allowing cannot
+/// lock the caller out.
 fn import_to_allow(import: clap::Command) -> clap::Command {
     import.mut_arg("confirm", |confirm| confirm.help("Also import the lines that need a confirmation"))
 }
@@ -260,8 +261,8 @@ pub(crate) fn run() -> ExitCode {
     }
 }
 
-/// Runs a worker of a host, if this process is one. It is no command for people, and does without
-/// the memory that the description of all commands takes.
+/// Runs a host's worker, if this process is one. A worker is not a user's command, and skips
+/// building the clap tree to save memory.
 fn work() -> Option<Result<(), Failure>> {
     let mut arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
     arguments.next().filter(|command| command == runtime::WORKER)?;
@@ -273,8 +274,8 @@ fn program() -> clap::Command {
     program_with(|_| true)
 }
 
-/// Like [`program`], but only the wanted commands get examples and options. Building all would take
-/// much of a command's time.
+/// Builds the clap tree like [`program`], but adds examples and options only to the wanted
+/// commands. Adding them to all would take much of a command's run time.
 fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     fn complete(command: clap::Command, above: &str) -> clap::Command {
         let path = format!("{above} {}", command.get_name());
@@ -287,7 +288,7 @@ fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     help::add_groups(options::add_to_program(program))
 }
 
-/// The program as far as a command line needs it.
+/// Builds only as much of the clap tree as this command line needs.
 fn program_for(words: &[OsString]) -> clap::Command {
     program_with(|noun| words.iter().any(|word| vocabulary::means(&word.to_string_lossy(), noun.get_name())))
 }

@@ -75,7 +75,8 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
     TABLE.print_pages(&arguments.host, "/blocks?", arguments.limit, arguments.format).map(drop)
 }
 
-/// A block with its reason: rule and user agent, or the person who ordered it and the note.
+/// A block's table row, with its reason: the rule and user agent, or the user who added the block
+/// and the note.
 fn row(block: &protection::Block) -> [String; 6] {
     let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
     let why = match text(&block.by) {
@@ -115,8 +116,8 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
         _ => _ = requests::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?,
     }
     for address in addresses {
-        // The sentence also says how long, and whether this host drops at all. The block holds even
-        // if it cannot be read.
+        // The explanation also says how long the block lasts, and whether this host drops packets
+        // at all. The block is in effect even if the explanation cannot be read.
         let said = explain(*address, host).map(|explained| explained.sentence);
         let said = said.unwrap_or_else(|| format!("{address} is blocked."));
         println!("{said}");
@@ -173,7 +174,8 @@ struct AddressResult<'a> {
     sentence: Option<&'a str>,
 }
 
-/// What holds for an address now, which also goes into the result; `None` if it cannot be read.
+/// Fetches the current explanation of an address, and adds it to the command's result; `None` if it
+/// cannot be read.
 fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
     let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
     let (decision, sentence) =
@@ -198,7 +200,7 @@ fn address_to_unblock(text: &str) -> Result<IpAddr, String> {
     }
 }
 
-/// An address to block.
+/// Parses an address to block.
 fn single_address(text: &str) -> Result<IpAddr, String> {
     match text.contains('/') {
         true => Err(format!("for a network use `palisade deny {text} --for TIME`")),

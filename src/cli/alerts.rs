@@ -88,7 +88,7 @@ fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Sentences are too long for a table, so each alert has lines of its own.
+/// Formats an alert as several lines, since its sentences are too long for a table.
 fn paragraph(alert: &ClusterAlert) -> String {
     let times =
         [("since", &alert.since), ("ended", &alert.ended_at), ("silenced until", &alert.silenced_until)];
@@ -101,7 +101,7 @@ fn paragraph(alert: &ClusterAlert) -> String {
     format!("{head}{}\n  {trouble}{}{rows}", String::from_iter(times), remedy.unwrap_or_default())
 }
 
-/// What becomes of a server whose host does not serve it.
+/// Describes what happens to a server whose host has stopped serving it.
 fn row(row: &AffectedServer) -> Option<String> {
     let spaced = |word: &str| word.replace('_', " ");
     let to = row.to.as_ref().map(|host| format!(" to {}", host.name)).unwrap_or_default();

@@ -17,7 +17,7 @@ use super::{Failure, Format, Host, output};
 const USUAL_LIMIT: u64 = 50;
 /// The maximum width of a user agent in a row. Attackers choose its length.
 const AGENT_COLUMNS: usize = 40;
-/// Fields whose values may have blanks.
+/// The search fields whose values may contain spaces.
 const TEXT_FIELDS: [&str; 5] = ["agent", "ua", "account", "endpoint", "customer"];
 
 #[derive(Args)]
@@ -56,7 +56,7 @@ impl Search {
         self.period.check()?;
         let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
         parameters.extend(self.period.since.map(|since| format!("since={}&", exact(since))));
-        // The API leaves out the instant of `until`.
+        // The API's `until` is exclusive, so add a nanosecond.
         let after = self.period.until.map(|until| until.after(Duration::from_nanos(1)));
         parameters.extend(after.map(|until| format!("until={}&", exact(until))));
         Ok(parameters)
@@ -126,8 +126,8 @@ fn row(attack: &Attack) -> [String; 8] {
     [or_never(Some(&attack.at)), source, country, kind, rule, target, customer, agent]
 }
 
-/// Reads a part of a query. The shell takes the quotes out of `customer:"City Bank"`, so they are
-/// put back.
+/// Parses one search term. The shell strips the quotes from `customer:"City Bank"`, so they are put
+/// back.
 fn term(argument: &str) -> Result<String, &'static str> {
     if argument.starts_with("--") {
         return Err("there is no such option");

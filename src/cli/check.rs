@@ -38,7 +38,8 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     report(&findings(&config::load(&arguments.config)?), arguments.format)
 }
 
-/// Files are opened as the user of the host: root could read what the service cannot.
+/// Runs all checks. Files are opened as the host's user, since root could read what the service
+/// cannot.
 pub fn findings(config: &Config) -> Vec<Finding> {
     let as_user = || become_owner(config).map(|()| files(config));
     let files = std::thread::scope(|threads| threads.spawn(as_user).join());
@@ -71,7 +72,8 @@ fn become_owner(config: &Config) -> anyhow::Result<()> {
     let groups = Command::new("id").args(["-G", &owner.to_string()]).output().context("run id")?.stdout;
     let groups = String::from_utf8_lossy(&groups);
     let groups: Vec<Gid> = groups.split_whitespace().flat_map(str::parse).map(Gid::from_raw).collect();
-    // No service runs as a number without an account, such as the owner in an unpacked archive.
+    // No service runs under a user id without an account, such as the owner of files from an
+    // unpacked archive.
     let Some(group) = groups.first() else { return Ok(()) };
     let changed = thread::set_thread_groups(&groups)
         .and_then(|()| thread::set_thread_gid(*group))
@@ -193,7 +195,7 @@ fn devices(config: &Config) -> Finding {
     }
 }
 
-/// The warning about watched devices whose packets another watched device shows, too.
+/// The warning about watched devices whose packets are also captured on another watched device.
 fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
     let listed = present.iter().filter(|device| watched.contains(&device.name));
     let (needless, pairs): (Vec<&str>, Vec<String>) = listed

@@ -55,7 +55,8 @@ pub struct Answer {
     pub body: Value,
     /// How many log entries the host is behind, or `unknown`; `None` once it has caught up.
     pub behind: Option<String>,
-    /// The number in its `ETag`, with which a change can refer to this reading.
+    /// The version number from the `ETag`, with which a later change can require that nothing has
+    /// changed.
     pub tag: Option<u64>,
 }
 
@@ -106,7 +107,7 @@ pub enum ClientError {
 }
 
 impl Client {
-    /// A client for the host of this configuration.
+    /// Creates a client for the local host that has this configuration.
     pub fn new(config: &Config) -> Result<Self, ClientError> {
         let path = config.data.join(LOCAL_TOKEN);
         let token = std::fs::read_to_string(&path).map_err(|source| ClientError::Token { path, source })?;
@@ -154,7 +155,7 @@ impl Client {
         }
     }
 
-    /// Like [`Self::ask`], for a change that is refused if the version has changed since it was
+    /// Sends a change that the host refuses if the resource's version has changed since it was
     /// read.
     pub async fn ask_if_unchanged(
         &self,
@@ -222,7 +223,7 @@ impl Client {
     }
 }
 
-/// Reads one page after the other over one connection, which spares each a TLS handshake.
+/// Reads the pages of a list over one connection, which saves a TLS handshake for each page.
 pub struct Pages {
     client: Client,
     open: Option<SendRequest<Full<Bytes>>>,
@@ -233,9 +234,9 @@ impl Pages {
         Self { client, open: None }
     }
 
-    /// All calls must be made in one runtime, which holds the connection.
+    /// Fetches one page. All calls must be made in the same runtime, which owns the connection.
     pub async fn get(&mut self, path: &str) -> Result<Answer, ClientError> {
-        // The host closes a connection that was idle while a reader looked at the last page.
+        // The host may have closed the idle connection while the user was reading the last page.
         if let Some(sender) = &mut self.open
             && sender.ready().await.is_ok()
             && let Ok(answer) = exchange(sender, self.client.request("GET", path, None)?).await
@@ -274,13 +275,14 @@ async fn read_answer(response: hyper::Response<hyper::body::Incoming>) -> Result
     Ok(Answer { status: StatusCode::as_u16(&status), body, behind, tag })
 }
 
-/// A text as one segment of a path, or as a value in a query.
+/// Percent-encodes a text for use as a path segment or a query value.
 pub fn escaped(text: &str) -> String {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'@');
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-/// Reads an argument that becomes a segment of a path. An empty one would name another route.
+/// Parses an argument that becomes a path segment. It must not be empty, since the path would then
+/// name another route.
 pub fn named(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() { Err("it is empty") } else { Ok(text.trim().to_owned()) }
 }

@@ -167,7 +167,8 @@ pub fn verdict(cluster: &Cluster) -> Result<(), Failure> {
     if cluster.leader.is_none() { Err(Failure::NoLeader) } else { diverged(cluster) }
 }
 
-/// Fails if a projection of the host has ever differed from the log, even if it is right again.
+/// Fails if one of the host's projections (state derived from the log) has ever diverged from the
+/// log, even if it is correct again.
 fn diverged(cluster: &Cluster) -> Result<(), Failure> {
     if cluster.diverged.is_empty() {
         return Ok(());
@@ -192,8 +193,8 @@ fn print_cluster(cluster: &Cluster) {
     }
 }
 
-/// A line for each host that is drained, has stopped in order, or keeps the waits of older
-/// versions.
+/// A line for each host that is drained, has shut down cleanly, or still uses the waiting times of
+/// older versions.
 pub fn server_notes(cluster: &Cluster) -> Vec<String> {
     let parsed = |Time(at): &Time| Timestamp::parse(at);
     let of_host = |host: &cluster::Host| {
@@ -274,7 +275,7 @@ pub(crate) fn role(host: &cluster::Host) -> String {
     format!("{}{}", host.role, if host.witness { " (witness)" } else { "" })
 }
 
-/// A host's row. The last report of a silent host is not its state, and is left out.
+/// A host's table row. The last report of a silent host may be outdated, and is left out.
 fn row(host: &cluster::Host) -> [String; 9] {
     let known = Some(host).filter(|host| host.unknown_since.is_none());
     [

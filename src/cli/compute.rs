@@ -113,8 +113,8 @@ fn sort_order(key: Option<&str>, is_reversed: bool) -> String {
     more_parameters(&[("sort", reversed.as_deref().or(key))])
 }
 
-/// Joins the lists of the servers in `--servers`, or gets that of all. `get` appends its argument
-/// to its query.
+/// Concatenates the lists for the servers in `--servers`, or fetches the list for all servers.
+/// `get` appends its argument to its query.
 fn of_servers<T>(names: &[String], get: impl Fn(&str) -> Result<Vec<T>, Failure>) -> Result<Vec<T>, Failure> {
     if names.is_empty() {
         return get("");
@@ -128,7 +128,7 @@ pub(crate) fn get_items<T: DeserializeOwned>(host: &Host, path: &str) -> Result<
     Ok(get::<api_types::List<T>>(host, path)?.items)
 }
 
-/// An answer whose `items` are printed as JSON. They are missing in `rest`.
+/// An answer split into its `items`, which are printed as JSON, and all its other fields in `rest`.
 #[derive(Deserialize)]
 #[serde(bound = "T: DeserializeOwned, R: DeserializeOwned")]
 struct WithItems<T, R> {
@@ -147,7 +147,7 @@ fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
     send_empty::<IgnoredAny>(host, method, path).map(drop)
 }
 
-/// Converts an option's word into the type that a request has for it.
+/// Converts an option's text into the type that the request uses for it.
 fn word<T: for<'a> From<&'a str>>(typed: &Option<String>) -> Option<T> {
     typed.as_deref().map(T::from)
 }

@@ -26,7 +26,8 @@ pub enum Failure {
     /// The host was removed from the cluster.
     #[error("{}", node::REMOVED)]
     Removed,
-    /// A command, such as one in a virtual server, ends with this exit code, and has said why itself.
+    /// A command, such as one run in a server, has ended with this exit code, and has already
+    /// printed its own error.
     #[error("the command ended with the exit code {0}")]
     Command(u8),
 }

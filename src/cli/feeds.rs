@@ -107,7 +107,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-/// Names have no other characters, so nothing must be escaped.
+/// The API path of a feed. A feed's name has no characters that need escaping.
 fn path(name: &str) -> String {
     let plain = name.chars().filter(|character| character.is_ascii_alphanumeric() || *character == '-');
     format!("/feeds/{}", plain.collect::<String>())

@@ -7,7 +7,7 @@ use super::{Failure, Format, output};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Health {
     Good,
-    /// An optional feature has no address.
+    /// An optional feature is off, since no address is configured for it.
     Off,
     Limited,
     Bad,

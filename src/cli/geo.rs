@@ -62,7 +62,7 @@ struct Databases {
     hosts: Vec<HostDatabase>,
 }
 
-/// Two members of a host, as it has sent them.
+/// The two fields of a host that this command prints, as the host has sent them.
 #[derive(Serialize, Deserialize)]
 struct HostDatabase {
     name: String,

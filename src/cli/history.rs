@@ -18,7 +18,7 @@ use super::{Failure, Format, Host, Received, requests, output};
 
 /// The pause between two polls of `--follow`.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
-/// The most causes whose sentence is kept.
+/// The maximum number of causes whose description is cached.
 const MAX_CAUSES: usize = 1_024;
 
 #[derive(Args)]
@@ -52,7 +52,7 @@ struct Page {
 
 pub fn run(Arguments { subject, period, follow, routine, format, host }: &Arguments) -> Result<(), Failure> {
     period.check()?;
-    // A name has a letter, so this was meant as an address.
+    // Every name contains a letter, so a subject without one was meant as an address.
     let is_address =
         subject.contains(['.', ':', '/']) && !subject.contains(|sign: char| sign.is_alphabetic());
     let address = match network(subject.strip_prefix("address:").unwrap_or(subject)) {
@@ -98,14 +98,16 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
         println!("the log says nothing of {name}{period}");
     }
     if let Some(address) = single {
-        // A feed or a country blocks without an event about the address.
+        // Also explain the address: a feed or a country can block it without any event in its
+        // history.
         let explanation: Explanation = requests::get(host, &format!("/ip/{address}"))?;
         println!("Now: {}", plain(&explanation.sentence));
     }
     Ok(())
 }
 
-/// Prints an entry's events, and under the start of a task why the cluster has begun it.
+/// Prints an entry's events. Below the start of a task, it also prints why the cluster started that
+/// task.
 fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -> Result<(), Failure> {
     for (position, event) in entry.events.iter().enumerate() {
         let sentence = if position == 0 { with_author(&event.sentence, entry) } else { plain(&event.sentence) };

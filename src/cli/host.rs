@@ -1,4 +1,4 @@
-//! The options that say which host a command asks, and in whose name.
+//! The options that select the host to which a command connects, and the credentials that it uses.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
 
@@ -16,7 +16,7 @@ use super::client::{Client, Endpoint};
 use super::{Failure, secret};
 
 pub const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
-/// How long to wait for a sign that a host does not run.
+/// The timeout of the probe that checks whether the local host is running.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long one of several hosts may take to accept a connection.
 const CHOICE_TIME: Duration = Duration::from_secs(2);
@@ -48,7 +48,7 @@ pub struct Remote {
     /// File with an API token; - for standard input [env: PALISADE_TOKEN, the token itself]
     #[arg(long, value_name = "FILE", help_heading = REMOTE)]
     token_file: Option<PathBuf>,
-    /// Standard input and pipes can be read only once.
+    /// The cached token, since standard input and pipes can be read only once.
     #[arg(skip)]
     read: std::sync::OnceLock<String>,
 }
@@ -64,7 +64,8 @@ pub struct Files {
     data: Option<PathBuf>,
 }
 
-/// One of the hosts that `--server` names. A command stays with a host for as long as that answers.
+/// Picks the first host in `--server` that answers. A command stays with a host for as long as it
+/// answers.
 fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Failure> {
     static CHOSEN: AtomicUsize = AtomicUsize::new(0);
     let mut all = Vec::new();
@@ -98,12 +99,13 @@ impl Files {
 }
 
 impl Host {
-    /// The host that an option names; `None` if only the environment or the default does.
+    /// The host that the options name; `None` if it would come only from the environment or the
+    /// default.
     pub fn named(config: Option<PathBuf>, remote: Remote) -> Option<Self> {
         (config.is_some() || remote.server.is_some()).then_some(Self { config, remote })
     }
 
-    /// The host with this configuration file, whatever the environment says.
+    /// Selects the local host with this configuration file, and ignores the environment.
     pub fn local(config: &Path) -> Self {
         let remote = Remote { server: None, ca: None, token_file: None, read: std::sync::OnceLock::new() };
         Self { config: Some(config.to_owned()), remote }
@@ -181,7 +183,8 @@ impl Host {
         Ok(Some(read.get_or_init(|| token).clone()))
     }
 
-    /// With `--config` the environment does not count: the command must not reach another cluster.
+    /// Reads an environment variable. With `--config` the environment is ignored, so that the
+    /// command cannot reach another cluster.
     fn variable(&self, name: &str) -> Option<OsString> {
         std::env::var_os(name).filter(|value| self.config.is_none() && !value.is_empty())
     }

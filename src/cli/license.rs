@@ -141,7 +141,7 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What keeps hosts from joining, now or soon.
+/// The warnings about what keeps hosts from joining, now or soon.
 fn warnings(Licensing { license, hosts }: &Licensing) -> Vec<String> {
     let Some(license) = license else { return Vec::new() };
     let [end, grace] = [&license.expires_at, &license.grace_until].map(Some).map(or_never);

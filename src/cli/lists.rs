@@ -140,7 +140,7 @@ enum FileFormat {
     Jsonl,
 }
 
-/// Rows shown as text; `export` prints longer lists.
+/// The maximum number of rows that are shown as text; `export` prints longer lists.
 const MOST_SHOWN: u64 = 1_000;
 /// Maximum size of an imported file, as in the API.
 const LARGEST_FILE: usize = 32 << 20;
@@ -240,7 +240,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The bytes of a file or of standard input, unpacked if gzip has packed them.
+/// Reads a file or standard input, and decompresses it if it is gzip.
 fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let unreadable =
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
@@ -312,7 +312,8 @@ fn export(list: AddressList, arguments: &Export) -> Result<(), Failure> {
     checked(block_on(client.fetch_file(&path, &mut Output))?).map(|_| ())
 }
 
-/// The note's column also names an entry of the other list that overrides this one.
+/// An entry's table row. The note's column also names any entry of the other list that overrides
+/// this one.
 fn row(listed: &Listed) -> [String; 4] {
     let shadow = listed.shadowed_by.as_ref().map(|Shadow { network, extent }| {
         let partly = if *extent == ShadowExtent::Whole { "" } else { "partly " };
@@ -324,7 +325,7 @@ fn row(listed: &Listed) -> [String; 4] {
     [listed.network.clone(), expires, by.to_owned(), note.trim_start().to_owned()]
 }
 
-/// An address or a network, without host bits.
+/// Parses an address, or a network without host bits.
 pub(crate) fn network(text: &str) -> Result<IpNet, String> {
     let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
     let advice = "not an address or network, such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";

@@ -18,7 +18,7 @@ use super::print::{or_dash, or_never, plain};
 use super::table::{Table, all_pages};
 use super::{Failure, Format, Host, Received, requests, output, secret};
 
-/// The most bytes that are read of a file with a secret. That is more than the host accepts.
+/// The maximum number of bytes that are read from a file with a secret. The host accepts fewer.
 const LONGEST_SECRET_FILE: u64 = 16_384;
 
 const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {

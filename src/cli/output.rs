@@ -59,7 +59,7 @@ struct State {
     result: Option<Map<String, Value>>,
 }
 
-/// Empty for text and for other formats, such as CSV.
+/// The JSON layout; unset for text and for other formats, such as CSV.
 static LAYOUT: OnceLock<Layout> = OnceLock::new();
 static STATE: Mutex<State> = Mutex::new(State { printed: Printed::Nothing, result: None });
 
@@ -67,7 +67,7 @@ fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Takes the value of `--format`, before the command runs.
+/// Records the value of `--format`. Call it before the command runs.
 pub fn begin(format: &str) {
     match format {
         "json" => _ = LAYOUT.set(Layout::Json),
@@ -85,8 +85,8 @@ pub fn is_array() -> bool {
     LAYOUT.get() == Some(&Layout::Json)
 }
 
-/// Ends a list, or prints the result. A command that has failed has a result too if it has changed
-/// something: a server that does not start exists, and its passwords are never shown again.
+/// Closes a list, or prints the result. A failed command also prints its result if it has changed
+/// something: a server that fails to start still exists, and its passwords are never shown again.
 pub fn end(has_succeeded: bool) {
     let (printed, result) = {
         let mut state = state();
@@ -138,7 +138,8 @@ pub fn try_item(value: &impl Serialize) {
     let _ = io::stdout().write_all(&laid_out(format!("{value}\n").as_bytes()));
 }
 
-/// Standard output for a list that comes as lines. With `json` each line must be a JSON value.
+/// A writer to standard output for a list that arrives as lines. With `json`, each line must be a
+/// JSON value.
 pub struct Lines;
 
 impl Write for Lines {
@@ -176,7 +177,7 @@ fn as_array(lines: &[u8], printed: &mut Printed) -> Vec<u8> {
     bytes
 }
 
-/// Changes the command's result. Text has none.
+/// Changes the command's JSON result. Does nothing if the format is text.
 pub fn update(change: impl FnOnce(&mut Map<String, Value>)) {
     if is_json() {
         change(state().result.get_or_insert_default());

@@ -1,4 +1,5 @@
-//! Standard output of the commands. A closed pipe, as behind `head`, ends the command with success.
+//! Standard output of the commands. If the pipe is closed, for example by `head`, the command exits
+//! with success.
 
 #![expect(clippy::disallowed_methods, reason = "a command ends when its reader does")]
 
@@ -19,12 +20,13 @@ macro_rules! println {
     ($($text:tt)*) => { $crate::print::sentence(format_args!($($text)*)) };
 }
 
-/// Prints a line of text: to standard error if standard output is for JSON.
+/// Prints a line of text. It goes to standard error if standard output is reserved for JSON.
 pub fn sentence(text: fmt::Arguments<'_>) {
     if output::is_json() { _ = writeln!(io::stderr(), "{text}") } else { line(text) }
 }
 
-/// Prints a line with a secret. JSON has the secret itself, and standard error often goes to a log.
+/// Prints a line with a secret, unless the format is JSON: the JSON has the secret already, and
+/// standard error often goes to a log.
 pub fn secret(text: fmt::Arguments<'_>) {
     if !output::is_json() {
         line(text);
@@ -85,7 +87,7 @@ pub fn counted(count: u64, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
-/// A user's text, with the characters escaped that would steer a terminal or deceive a reader.
+/// Escapes the characters in untrusted text that could control a terminal or deceive a reader.
 pub fn plain(text: &str) -> String {
     if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte)) {
         return text.to_owned();
@@ -94,7 +96,8 @@ pub fn plain(text: &str) -> String {
     text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
 }
 
-/// What a block drops of an address, and where.
+/// Describes the scope of a block: the address, and the port and telephone system if it is limited
+/// to them.
 pub(crate) fn blocked_part(address: &str, port: Option<u16>, system: Option<&str>) -> String {
     match (port, system) {
         (None, None) => address.to_owned(),

@@ -33,7 +33,7 @@ pub struct Extent {
     pub total: Option<u64>,
 }
 
-/// Shows one piece of work after the other. Its line on a terminal goes when it is dropped.
+/// Shows the progress of one step after another. Dropping it clears its line on the terminal.
 pub struct Progress {
     unit: Unit,
     has_terminal: bool,
@@ -83,7 +83,7 @@ impl Progress {
     }
 }
 
-/// A bar whose rate leaves out what was done before.
+/// Creates a hidden bar that starts at `done`, so that its rate leaves out earlier work.
 fn hidden_bar(done: u64) -> ProgressBar {
     let bar = ProgressBar::hidden().with_finish(ProgressFinish::AndClear);
     bar.update(|state| state.set_pos(done));
@@ -92,12 +92,12 @@ fn hidden_bar(done: u64) -> ProgressBar {
 }
 
 impl Extent {
-    /// A total may be an estimate, and counts only until it is passed.
+    /// The total, unless it is already exceeded, which can happen since it may be an estimate.
     fn total(self) -> Option<u64> {
         self.total.filter(|total| self.done <= *total && 0 < *total)
     }
 
-    /// The amount, and of work that advances also the rate and the time left.
+    /// Describes the amount done and, if the work is advancing, the rate and the time left.
     fn describe(self, unit: Unit, per_second: u64, left: Duration) -> String {
         let (amount, noun): (fn(u64) -> String, _) = match unit {
             Unit::Bytes => (format_bytes, ""),

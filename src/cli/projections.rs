@@ -47,7 +47,8 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
     let Rebuilding { number } = requests::send_empty(&which.host, "POST", "/projections/rebuild")?;
-    // Nothing is ever sent: the receiver only waits, because sleeping is banned.
+    // The channel carries nothing. Its receiver serves as a timer, since the project's lints forbid
+    // sleeping.
     let (_sender, pause) = std::sync::mpsc::channel::<()>();
     let mut progress = Progress::new(Unit::Entries);
     loop {

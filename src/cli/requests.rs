@@ -1,4 +1,5 @@
-//! Requests to a host's API, with the types of `api-types`. An error becomes the right failure.
+//! Requests to a host's API, with the types of `api-types`. An error becomes the matching
+//! [`Failure`].
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,8 +15,8 @@ use crate::{Answer, Failure, Host, output, print};
 /// Whether the command was given `--confirm`.
 static IS_CONFIRMED: AtomicBool = AtomicBool::new(false);
 
-/// An answer, or a part of one, that is printed as JSON too. It reads as a `T`, and is written as
-/// the host sent it, with the members that this version does not know.
+/// An answer, or a part of one, that may also be printed as JSON. It dereferences to a `T`, but
+/// serializes as the host sent it, including the members that this version does not know.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Received<T> {
     pub typed: T,
@@ -30,7 +31,7 @@ impl<T> Deref for Received<T> {
     }
 }
 
-/// For an answer that the command has made itself, such as from a host's files.
+/// Wraps a value that the command has built itself, for example from a host's files.
 impl<T: Serialize> From<T> for Received<T> {
     fn from(typed: T) -> Self {
         Self { json: serde_json::to_value(&typed).unwrap_or_default(), typed }
@@ -54,13 +55,14 @@ pub fn get<T: DeserializeOwned>(host: &Host, path: &str) -> Result<T, Failure> {
     read(block_on(host.client()?.ask("GET", path, None))?)
 }
 
-/// Lets this command's changes through although the host names a harm.
+/// Records that `--confirm` was given, so that changes go through even if the host warns that they
+/// are harmful.
 pub fn confirm_harm() {
     IS_CONFIRMED.store(true, Ordering::Relaxed);
 }
 
-/// Sends a change. With `--confirm` it is repeated if the host names a harm, so only routes that
-/// know the parameter get it.
+/// Sends a change. If the host refuses it as harmful and `--confirm` was given, it is sent again
+/// with the confirmation. That way only routes that know the parameter get it.
 fn confirming(path: &str, requests: impl Fn(&str) -> Result<Answer, Failure>) -> Result<Answer, Failure> {
     let answer = requests(path)?;
     if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
@@ -87,9 +89,9 @@ pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) ->
     read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, None)))?)
 }
 
-/// Changes what `read_path` shows, for a body that depends on it. `edit` is asked again if another
-/// change has come between. A body that names only what changes needs none of this: the host
-/// repeats it.
+/// Reads `read_path`, and sends a change whose body depends on what was read. `edit` is called
+/// again if a concurrent change intervenes. A body that names only the changed fields does not need
+/// this, since the host retries it.
 pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
@@ -152,7 +154,7 @@ where
     Ok(runtime.map_err(anyhow::Error::from)?.block_on(work)?)
 }
 
-/// The body of a successful answer.
+/// Returns the body of a successful answer, and turns any other answer into a [`Failure`].
 pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
     if let Some(behind) = &answer.behind {
         eprintln!("{}", lagging(behind));
@@ -160,7 +162,7 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
     if (200..=299).contains(&answer.status) {
         return Ok(answer.body);
     }
-    // Another server's error has no code.
+    // An error from another HTTP server, such as a proxy, has no code.
     let Problem { code, detail, removed, .. } = Problem::deserialize(&answer.body).unwrap_or_default();
     match (answer.status, code) {
         (_, ProblemCode::NoLeader) if removed == Some(true) => Err(Failure::Removed),

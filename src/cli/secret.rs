@@ -1,5 +1,5 @@
-//! Reads a secret from a file, a terminal or standard input. An argument shows in `ps` and stays
-//! in the shell's history.
+//! Reads a secret from a file, a terminal or standard input. An argument is unsuitable, since it
+//! shows in `ps` and stays in the shell's history.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
 
@@ -13,10 +13,10 @@ use rustix::termios::{self, LocalModes, OptionalActions};
 
 use super::Failure;
 
-/// The most bytes that are read: many times the longest secret.
+/// The maximum number of bytes that are read, which is many times the longest secret.
 const LONGEST: u64 = 4_096;
 
-/// Reads the secret called `name`: from the file, or without one and for `-` from standard input.
+/// Reads the secret called `name` from `file`, or from standard input if `file` is `None` or `-`.
 pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
     let (from, read) = match file.filter(|path| *path != Path::new("-")) {
         Some(path) => (path.display().to_string(), from_file(path)),
@@ -28,7 +28,7 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
 }
 
-/// Reads a password from standard input. Spaces at its ends belong to it, as in the console.
+/// Reads a password from standard input. Leading and trailing spaces are kept, as in the console.
 pub fn password() -> Result<String, Failure> {
     let read = if io::stdin().is_terminal() {
         from_terminal("password", || next_line(&mut io::stdin().lock().take(LONGEST)))
@@ -38,8 +38,8 @@ pub fn password() -> Result<String, Failure> {
     read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))
 }
 
-/// Standard input. Only UTF-16 goes through the converter, since that reads ahead, and the lines
-/// after a secret may answer further questions.
+/// Opens standard input. Only UTF-16 goes through the converter, since the converter reads ahead,
+/// and the lines after a secret may answer further questions.
 fn piped() -> io::Result<Box<dyn BufRead>> {
     let mut input = io::stdin().lock();
     if matches!(input.fill_buf()?, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
@@ -84,7 +84,7 @@ fn first_line(input: impl BufRead) -> io::Result<String> {
     }
 }
 
-/// Waits for no more than one line, since a pipe may stay open.
+/// Reads a single line without waiting for more, since a pipe may stay open.
 fn next_line(input: &mut impl BufRead) -> io::Result<String> {
     let mut bytes = Vec::new();
     input.read_until(b'\n', &mut bytes)?;

@@ -194,7 +194,7 @@ fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
 }
 
 fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
-    // The URL comes first, since only it can be refused.
+    // Set the URL first, since it is the only part that can be refused.
     if let Some(url) = url {
         to_webhook(host, url)?;
     }
@@ -215,7 +215,8 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
     let shown = projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
     change(host, |patch| patch.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
-    // Only a host's configuration says where it may connect. The host raises an alert, too.
+    // Only a host's own configuration says where it may connect, so only a local host can be
+    // checked here. The host also raises an alert.
     if !host.is_remote()
         && !wanted.is_empty()
         && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
@@ -225,8 +226,8 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Changes one setting, and prints the result. The host leaves the others as they are, also if
-/// another change comes between.
+/// Changes one setting, and prints the result. The host leaves the other settings as they are, even
+/// after a concurrent change.
 fn change(host: &Host, edit: impl FnOnce(&mut FirewallSettingsPatch), result: &str) -> Result<(), Failure> {
     let mut patch = FirewallSettingsPatch::default();
     edit(&mut patch);
@@ -257,7 +258,8 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
     Ok(())
 }
 
-/// With `off`, the countries stay for a later time.
+/// Builds the change of the country policy. With `off`, the list of countries is kept for later
+/// use.
 fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
     match (policy, countries) {
         ("off", []) => Ok(GeoPatch { enabled: Some(false), ..GeoPatch::default() }),
@@ -341,7 +343,7 @@ fn listed(values: impl IntoIterator<Item: ToString>) -> String {
     if text.is_empty() { "none".to_owned() } else { text }
 }
 
-/// Such as `5060` or `5070-5079`.
+/// Formats a port range, such as `5060` or `5070-5079`.
 fn port_range(Ports { first, last }: &Ports) -> String {
     if first == last { first.to_string() } else { format!("{first}-{last}") }
 }

@@ -37,10 +37,12 @@ use super::finding::{Health, report};
 use super::host::USUAL_CONFIG;
 use super::{Failure, Format, Host, requests, check, cluster, output, print};
 
-/// Exists from a new host's first file until its last line is printed.
+/// The marker of an unfinished setup. It exists from when a new host's first file is written until
+/// setup has printed its last line.
 const UNFINISHED: &str = "/etc/palisade/setup-unfinished";
 const UNIT: &str = "palisade.service";
-/// With the first host these make the three that a failover needs.
+/// The default number of invited hosts. With the first host, they make the three that a failover
+/// needs.
 const USUAL_INVITED: u8 = 2;
 
 /// What a run has done, for its last lines and its JSON.
@@ -233,7 +235,7 @@ fn whole_host(
     Ok(())
 }
 
-/// Whether the host has its files, once those of an interrupted run are in place.
+/// Finishes installing the files of an interrupted run, and returns whether the host has its files.
 fn is_set_up(
     arguments: &Arguments,
     installation: &Installation,
@@ -283,7 +285,7 @@ fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Fail
     })
 }
 
-/// Moves a host into place, checks it and says how to start it.
+/// Installs a host's files from `folder`, checks them, and says how to start the host.
 pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), Failure> {
     let file = installation.configuration();
     if let Some(data) = installation.adopt(folder)? {

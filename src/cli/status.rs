@@ -20,7 +20,7 @@ use super::settings::countries_of;
 use super::table::{Table, pages};
 use super::{Answer, Client, Failure, Format, Host, Received, alerts, requests, block_on, cluster, output};
 
-/// The most problems that the screen lists; `jsonl` has all.
+/// The maximum number of problems on the screen; `jsonl` lists all.
 const MAX_SHOWN: usize = 20;
 const NOT_ALLOWED: &str = "not shown with your rights";
 
@@ -39,7 +39,7 @@ struct StatusResponses {
     summary: Received<Summary>,
     settings: Received<FirewallSettings>,
     feeds: Vec<Feed>,
-    /// `None`, like `jobs` and `storage`, if the caller may not see them.
+    /// The servers. This, `jobs` and `storage` are `None` if the caller may not see them.
     servers: Option<Vec<Server>>,
     jobs: Option<Vec<Schedule>>,
     storage: Option<Vec<HostStorage>>,
@@ -90,7 +90,8 @@ pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
     cluster::verdict(&facts.cluster)
 }
 
-/// Reads without a warning that the host is behind: the first answer has given it.
+/// Fetches a path without warning that the host is behind, since the first answer has already done
+/// so.
 fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
     requests::read(Answer { behind: None, ..block_on(client.ask("GET", path, None))? })
 }
@@ -99,7 +100,8 @@ fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Fai
     get(client, path).map(|list: List<T>| list.items)
 }
 
-/// Reads what only the text shows. A role may see attacks, and not this.
+/// Fetches data that only the text output shows. A role may be allowed to see attacks but not this
+/// data.
 fn for_text<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<Option<T>, Failure> {
     match (!output::is_json()).then(read).transpose() {
         Err(Failure::Refused(_)) => Ok(None),
@@ -136,7 +138,8 @@ impl StatusResponses {
             .count()
     }
 
-    /// Whether a host holds the blocks, and a sensor or a test has seen them fail all the same.
+    /// Whether a host has the blocks installed, but a sensor or a test has seen blocked packets
+    /// pass.
     fn is_bypassed(&self, host: &ClusterHost) -> bool {
         let is_proof = |alert: &ClusterAlert| {
             alert.kind == "unprotected" && alert.host.as_ref().is_some_and(|name| name.name == host.name)
@@ -188,7 +191,8 @@ impl StatusResponses {
         lines
     }
 
-    /// The host's answers to the questions of the console's overview, once there is something to judge.
+    /// The summary lines that the console's overview also shows, once there is something to
+    /// summarise.
     fn answers(&self) -> Vec<String> {
         let judged = |overview: &&Overview| {
             ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&overview.answers.phones)
@@ -206,7 +210,7 @@ impl StatusResponses {
         lines.chain([String::new()]).collect()
     }
 
-    /// A silent host may drop or not, so it counts for neither.
+    /// The screen's first line. A silent host counts neither as dropping nor as not dropping.
     fn headline(&self) -> String {
         let protecting = || self.hosts().iter().filter(|host| !host.witness);
         let all = protecting().count();
@@ -300,7 +304,7 @@ impl StatusResponses {
     }
 }
 
-/// Whether a host's last report still counts.
+/// Whether a host's last report is recent enough to use.
 fn is_heard(host: &ClusterHost) -> bool {
     host.unknown_since.is_none() && host.firewall.mode != FirewallMode::Unknown
 }
@@ -320,7 +324,7 @@ mod tests {
 
     use super::*;
 
-    /// Hosts that are well.
+    /// The responses for a cluster of this many healthy hosts.
     fn facts(hosts: usize) -> StatusResponses {
         let host = |number| json!({ "name": format!("host{number}"), "firewall": { "mode": "enforcing" }, "newer": true });
         StatusResponses {

@@ -13,7 +13,7 @@ use crate::{Answer, Failure, Format, Host, output};
 const PER_PAGE: usize = 200;
 /// The maximum number of pages that are read. No list has as many.
 const MAX_PAGES: usize = 5_000;
-/// The rows of a long list that are held back and lined up together.
+/// How many rows of a long list are buffered and aligned together.
 const ROWS_AT_ONCE: usize = 1_000;
 
 /// The items of all pages. `filter` is empty or begins with `&`.
@@ -28,7 +28,7 @@ pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>
     Ok(all)
 }
 
-/// Passes on one page after the other.
+/// Fetches the pages of a list, and passes each to a callback.
 fn each_page<T>(
     get: impl Fn(&str) -> Result<List<T>, Failure>,
     mut take: impl FnMut(Vec<T>),
@@ -44,8 +44,8 @@ fn each_page<T>(
     Ok(())
 }
 
-/// Passes on the first `limit` items of a list, or all; returns how many the list has. `path` ends
-/// with `?` or `&`.
+/// Passes the first `limit` items of a list, or all, to a callback. Returns the list's total
+/// length. `path` ends with `?` or `&`.
 pub fn each_item<T: DeserializeOwned>(
     host: &Host,
     path: &str,
@@ -70,7 +70,7 @@ pub fn each_item<T: DeserializeOwned>(
         if left == 0 || list.total <= page.saturating_mul(per) {
             return Ok(list.total as u64);
         }
-        page = page + 1;
+        page += 1;
         as_of = format!("&as_of={}", list.as_of);
     }
 }
@@ -109,7 +109,8 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         }
     }
 
-    /// Prints and returns the item with this name in its first column. `noun` is its command.
+    /// Prints and returns the item with this name in its first column. `noun` names the command
+    /// that manages such items.
     pub fn print_named(&self, items: Vec<Received<T>>, noun: &str, name: &str) -> Result<T, Failure> {
         let is_meant =
             |item: &Received<T>| (self.row)(item).first().is_some_and(|candidate| candidate.eq_ignore_ascii_case(name));

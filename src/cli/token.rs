@@ -162,7 +162,7 @@ impl Owner {
     }
 }
 
-/// The caller's e-mail address; `None` for a host's local administrator, who is no user.
+/// The caller's e-mail address; `None` for a host's local administrator, who has no user account.
 fn caller(host: &Host) -> Result<Option<String>, Failure> {
     Ok(requests::get::<Me>(host, "/me")?.user.map(|user| user.email))
 }

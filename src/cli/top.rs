@@ -146,7 +146,7 @@ struct Ranked<'a, T> {
 }
 
 impl Ranking<'_> {
-    /// Returns the rows that it has printed.
+    /// Prints the table, and returns the rows that it has printed.
     fn print<T: Clone + DeserializeOwned, const N: usize>(
         &self,
         table: &Table<T, N>,

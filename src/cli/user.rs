@@ -72,7 +72,7 @@ fn cluster(host: &Host) -> Option<Cluster> {
     may.then(|| requests::get(host, "/cluster").ok())?
 }
 
-/// Says when the log may lack sessions of other hosts.
+/// Warns if the log may lack sessions of other hosts.
 fn warn_of_gaps(cluster: &Cluster) {
     for other in cluster.hosts.iter().filter(|other| other.status != Presence::Active) {
         eprintln!("warning: {} does not answer, so sessions may still be open there", other.name);

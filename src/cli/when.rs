@@ -1,4 +1,4 @@
-//! Times as arguments: whatever the program prints, and the words that people use for recent ones.
+//! Parses times in arguments: any form that Palisade prints, and words such as `yesterday`.
 
 use std::time::Duration;
 
@@ -51,12 +51,12 @@ impl Period {
     }
 }
 
-/// The first instant of a time.
+/// Parses a time, and returns its first instant, such as the start of a day.
 pub fn beginning(text: &str) -> Result<Timestamp, String> {
     Ok(read(text, now())?.first)
 }
 
-/// The last instant of a time.
+/// Parses a time, and returns its last instant, such as the end of a day.
 pub fn end(text: &str) -> Result<Timestamp, String> {
     end_at(text, now())
 }
@@ -88,7 +88,7 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
     }
 }
 
-/// A time for the API, with all its digits: the usual form is cut after the microsecond.
+/// Formats a time for the API with all its digits; the usual format stops at microseconds.
 pub fn exact(time: Timestamp) -> String {
     time.to_string().replace('Z', &format!("{:03}Z", time.nanos() % 1_000))
 }

@@ -56,7 +56,7 @@ pub(super) struct Retention {
     host: Host,
 }
 
-/// `None`: for ever.
+/// A retention in days; `None` means for ever.
 #[derive(Clone, Copy)]
 struct Days(Option<u32>);
 

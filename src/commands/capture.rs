@@ -59,8 +59,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
                 .and_then(|played| summarize(path, format, played)),
             Some(second) => compare(path, &first, second, format),
         };
-        // After a damaged file the next one is played. The last failure is returned, the others
-        // are printed here.
+        // Continue with the next file after a damaged one. The last failure is returned, and the
+        // others are printed here.
         if played.is_err()
             && let Err(earlier) = std::mem::replace(&mut ended, played)
         {
@@ -70,7 +70,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     ended
 }
 
-/// Seed of the proof filter. It need not be secret: a finished file cannot attack the filter.
+/// The seed of the sensor's filter that proves source addresses. It need not be secret, since a
+/// finished file cannot attack the filter.
 const SECRET: [u8; 16] = *b"palisade capture";
 
 /// The result of playing a capture.
@@ -88,7 +89,7 @@ struct CaptureResult {
 struct SkippedPackets {
     cut: u64,
     of_unknown_link: u64,
-    /// The number of that link type.
+    /// The number of the unsupported link type.
     link: i32,
 }
 
@@ -96,7 +97,7 @@ impl SkippedPackets {
     fn count(&mut self, frame: &Frame<'_>) {
         self.cut += u64::from(frame.bytes.len() < frame.original_length as usize);
         if let LinkType::Other(link) = frame.link {
-            self.of_unknown_link = self.of_unknown_link + 1;
+            self.of_unknown_link += 1;
             self.link = link;
         }
     }

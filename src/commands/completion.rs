@@ -16,7 +16,7 @@ use super::vocabulary;
 
 /// The exit code with which the scripts let their shell complete the name of a file.
 const WANTS_FILE: u8 = 10;
-/// Parts of the names of values that are files.
+/// The substrings of a value's name that mark the value as a file.
 const FILES: [&str; 6] = ["FILE", "DIR", "FOLDER", "PATH", "SOURCE", "DESTINATION"];
 
 #[derive(Args)]
@@ -40,10 +40,10 @@ pub(super) struct CompleteArguments {
     words: Vec<OsString>,
 }
 
-/// What may stand where the user types.
+/// The possible completions of the word that the user is typing.
 #[derive(Debug, PartialEq)]
 enum Candidates {
-    /// Words, some with a tab and a description behind them.
+    /// Words, each optionally followed by a tab and a description.
     Words(Vec<String>),
     Names(names::Kind),
     File,

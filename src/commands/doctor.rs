@@ -30,16 +30,16 @@ use serde::de::DeserializeOwned;
 
 /// The start of 2026: no correct clock is before it.
 const EARLIEST_CLOCK: u64 = 1_767_225_600;
-/// With less free space the log may fill the disk within a day of attacks.
+/// The free space below which the log may fill the disk within a day of attacks.
 const LOW_SPACE: u64 = 2 << 30;
-/// Slower syncs delay every block on the other hosts.
+/// A sync that takes longer is reported as slow, since it delays every block on the other hosts.
 const SLOW_SYNC_MS: u128 = 50;
 /// Number of measured syncs.
 const SYNCS: usize = 20;
 /// The findings about protecting telephone systems, which a witness does not do.
 const NOT_FOR_A_WITNESS: [&str; 7] =
     ["firewall", "fast-path", "capture", "protection", "countries", "devices", "reports"];
-/// What a program without the console says.
+/// The message of a build without the console.
 pub(super) const NO_CONSOLE: &str = "this program was built without the console; install the package, or Node 20 or \
     newer and then run `make build` or `cargo install --force`";
 
@@ -116,13 +116,13 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
     block_on(Client::new(config).ok()?.ask("GET", path, None)).ok()
 }
 
-/// Reads an answer of the running host, without a warning that it is behind: `hosts` has given
-/// that.
+/// Fetches an answer from the running host, without warning that the host is behind, since `hosts`
+/// has already done so.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
     requests::read(Answer { behind: None, ..get(config, path)? }).ok()
 }
 
-/// The open alerts about hosts that answer, and cannot serve their servers or fence them.
+/// The open alerts about hosts that answer, but cannot serve or fence their servers.
 fn faults_of_hosts(config: &Config) -> Vec<Finding> {
     let open = read::<List<ClusterAlert>>(config, "/alerts").map(|list| list.items).unwrap_or_default();
     let finding = |alert: &ClusterAlert| {
@@ -168,7 +168,7 @@ fn console_finding() -> Finding {
     Finding { subject: "console", health, detail: detail.to_owned() }
 }
 
-/// Says so if the running host's cluster has no webhook.
+/// A finding if the running host's cluster has no webhook.
 fn webhook_finding(config: &Config) -> Option<Finding> {
     let is_off = read::<FirewallSettings>(config, "/settings/firewall")?.webhook.is_empty();
     let detail = "incidents are not posted: the setting webhook has no URL".to_owned();

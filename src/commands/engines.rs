@@ -10,7 +10,8 @@ use traffic::registrar::server::RegistrarServer;
 use traffic::registrar::{RegistrarOptions, numbered_accounts};
 use traffic::stop::Stop;
 
-/// The accounts of the template, which the catalogue names; the demo's phones have the same.
+/// The first account number of the template `registrar`, as in the catalogue. The demo's phones use
+/// the same accounts.
 const FIRST_ACCOUNT: u32 = 100;
 const ACCOUNTS: u32 = 20;
 const SIP_PORT: u16 = 5060;

@@ -90,7 +90,7 @@ fn text(explained: &Explanation) -> Vec<String> {
     lines
 }
 
-/// The title names `total` if that is more than the items.
+/// Formats a section. Its title includes `total` if that is more than the number of items.
 fn section<T>(title: &str, items: &[T], total: usize, line: fn(&T) -> String) -> Vec<String> {
     let title = match items.len() {
         0 => return Vec::new(),

@@ -1,4 +1,4 @@
-//! What the help texts have beside the commands' own words: groups and examples.
+//! Adds groups of commands, and examples, to the help texts.
 
 use clap::Command;
 
@@ -84,7 +84,8 @@ pub(super) fn add_groups(program: Command) -> Command {
         })
 }
 
-/// Commands share their argument NAME with those of servers. Its help names each one's own object.
+/// Rewrites the help of the argument NAME, which commands share with those for servers, so that it
+/// names each command's own object.
 pub(super) fn name_the_object(command: Command, path: &str) -> Command {
     let Some((_, noun)) = NAMED_OBJECTS.iter().find(|(above, _)| path.starts_with(above)) else {
         return command;

@@ -135,7 +135,7 @@ impl fmt::Display for Until {
 }
 
 impl Until {
-    /// Whether an entry is this one or a later one.
+    /// Whether the entry with this index and time is at or after this position.
     pub(super) fn is_reached(self, index: LogIndex, accepted_at: Timestamp) -> bool {
         match self {
             Self::Index(wanted) => wanted <= index,

@@ -1,4 +1,4 @@
-//! Gives every command that the manual teaches to the program's own parser.
+//! Tests that the program's own parser accepts every command in the manual.
 
 #![expect(clippy::disallowed_methods, reason = "reads the pages of the manual")]
 

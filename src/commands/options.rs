@@ -21,7 +21,8 @@ pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
     ("complete", "prints words for that script"),
 ];
 
-/// The commands that may be refused for their harm, beside those with a `--confirm` of their own.
+/// The commands that a host may refuse as harmful, other than those that declare their own
+/// `--confirm`.
 const NAMING_HARM: [&str; 6] = [
     "calls keep",
     "settings set",
@@ -86,7 +87,7 @@ fn format() -> Arg {
     option.value_parser(value_parser!(Format)).default_value("text")
 }
 
-/// A command line, taken apart.
+/// A command line, split into the command's names, its options and the rest.
 pub(super) struct Line<'a> {
     /// The command that its first words name.
     pub(super) command: &'a Command,
@@ -99,7 +100,7 @@ pub(super) struct Line<'a> {
 }
 
 impl<'a> Line<'a> {
-    /// `words` do not include the program's name.
+    /// Splits a command line. `words` does not include the program's name.
     pub(super) fn read(program: &'a Command, words: &'a [OsString]) -> Self {
         let mut line = Self {
             command: program,
@@ -133,7 +134,7 @@ impl<'a> Line<'a> {
         line
     }
 
-    /// Whether the names may go on with a verb.
+    /// Whether a verb may follow the names that have been read.
     pub(super) fn takes_verb(&self) -> bool {
         let has_verbs =
             self.command.has_subcommands() || !vocabulary::implied(&self.names.join(" ")).is_empty();
@@ -149,10 +150,12 @@ impl<'a> Line<'a> {
         Some(format!("there is no '{noun} {word}': {advice}"))
     }
 
-    /// The words with the options behind the command's name, where the command declares them. They
-    /// are not global options of clap, since commands have other values and conflicts for them.
+    /// Returns the words with the options moved behind the command's name, where the command
+    /// declares them. They cannot be global options of clap, since their values and conflicts
+    /// differ between commands.
     pub(super) fn ordered(self) -> Vec<OsString> {
-        // Without a whole command, the error is to be about the command.
+        // If the command is incomplete, the error should be about the command and not about an
+        // option.
         let is_whole = !self.command.is_subcommand_required_set();
         let options = if is_whole { self.options } else { Vec::new() };
         self.names.into_iter().map(OsString::from).chain(options).chain(self.rest.iter().cloned()).collect()

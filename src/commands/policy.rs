@@ -115,7 +115,6 @@ pub(super) struct PolicyOverrides {
 }
 
 impl PolicyOverrides {
-    /// Reads the file.
     pub(super) fn read(path: &Path) -> Result<Self, Failure> {
         let text = text_of(path)?;
         let policy = parse(&text).map_err(|reason| refuse(path, reason))?;

@@ -55,7 +55,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Ok(());
     }
     let data = match (&arguments.data, &arguments.config) {
-        // Checked before anything is cut off.
+        // Check this before any part of the log is cut off.
         (_, None) if arguments.force_new_cluster => {
             let advice =
                 "--force-new-cluster needs the host's configuration: use --config FILE instead of --data";
@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         let others = if arguments.force_new_cluster { Others::GivenUp } else { Others::Count };
         match recover::accept_tail_loss(&data, others) {
             Ok(accepted) => print_cut(&accepted),
-            // An earlier attempt may have cut it already.
+            // An earlier attempt may have cut off the damaged end already.
             Err(RecoverError::Refused(Refusal::NotDamaged)) if arguments.force_new_cluster => {
                 println!("the log is not damaged: nothing was cut off");
             }
@@ -101,7 +101,7 @@ fn read_state(path: &Path) -> Result<Vec<u8>, Failure> {
     })
 }
 
-/// `None` if the file is too large. Only a pipe has to be read to find that out.
+/// Reads the file; `None` if it is too large. Only a pipe has to be read to find that out.
 fn read_within_limit(mut file: File) -> io::Result<Option<Vec<u8>>> {
     let limit = MAX_STATE_BYTES as u64;
     if limit < file.metadata()?.len() {

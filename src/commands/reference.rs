@@ -16,7 +16,7 @@ mod settings;
 use std::fs;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-/// The generated part of a page follows the comment that ends with this.
+/// The end of the HTML comment after which a page's generated part begins.
 const MARK: &str = "make reference -->\n";
 
 /// Reads a file of the project.

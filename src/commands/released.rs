@@ -15,7 +15,7 @@ use super::program;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/api/golden/released.txt");
 
-/// The promises of each command.
+/// The flags, arguments and fixed values of each command.
 type Inventory = BTreeMap<String, BTreeSet<String>>;
 
 #[test]

@@ -35,7 +35,7 @@ pub(super) struct Arguments {
     format: Format,
 }
 
-/// The state that a log adds up to.
+/// The state that results from replaying a log.
 pub(super) struct Replayed {
     pub(super) folded: Folded,
     /// The last entry that was read.
@@ -135,7 +135,7 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     Ok(Replayed { folded, index, now })
 }
 
-/// The refusal of a time whose events have expired from this entry on.
+/// The error for a requested time whose events have expired from the entry `first` on.
 fn expired(log: &LogView<StdDisk>, until: Option<Until>, first: LogIndex, last: LogIndex) -> Failure {
     let Some(until) = until else {
         return anyhow!("events of entry {first} have expired, and no saved state behind it is sound").into();

@@ -43,7 +43,7 @@ enum LogFormat {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let served = serve(arguments);
     if served.is_err() && output::is_journal() {
-        // The failure is printed next.
+        // Print the journal's priority prefix for the failure, which is printed next.
         eprint!("{}", output::priority(Level::ERROR));
     }
     served
@@ -60,7 +60,8 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
             return Ok(());
         }
         try_line(format_args!("console: {address}"));
-        // A service's output stays in the journal, where others read it.
+        // Print this only to a terminal: a service's output stays in the journal, where others can
+        // read it.
         if std::io::stdout().is_terminal() {
             try_line(format_args!("one-time password: {}", server.issue_one_time_password()?));
         } else {

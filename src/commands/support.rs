@@ -33,9 +33,9 @@ const UNIT: &str = "palisade-support";
 /// The unit's runtime directory; systemd removes it at the end.
 const FOLDER: &str = "/run/palisade-support";
 const SSHD: &str = "/usr/sbin/sshd";
-/// Longer access deserves an account of its own.
+/// The maximum duration of support access. For longer access, create an account.
 const LONGEST: Duration = Duration::from_secs(7 * 86_400);
-/// Bytes of a key file that are read: the longest RSA key has 3 KB.
+/// The maximum number of bytes that are read from a key file. The longest RSA key has 3 KB.
 const LONGEST_KEY: u64 = 16_384;
 /// How often, and how many times, to check whether OpenSSH listens.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -93,7 +93,7 @@ struct Opened<'a> {
     user: &'a str,
 }
 
-/// What is open; the file `opening` in [`FOLDER`].
+/// The current support access, stored in the file `opening` in [`FOLDER`].
 #[derive(Serialize, Deserialize)]
 struct Opening {
     fingerprint: String,
@@ -131,11 +131,11 @@ fn open(arguments: &Open) -> Result<(), Failure> {
             Opening::read()?.sentence()
         )));
     }
-    // OpenSSH would be content with IPv6 alone.
+    // Test the IPv4 port first, since OpenSSH would start even if it could listen only on IPv6.
     drop(TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).with_context(|| format!("listen on port {PORT}"))?);
     let data = std::path::absolute(data).context("find host.data")?;
     let opening = Opening { fingerprint, account, until: now().after(arguments.length), data };
-    // The note comes first: no access without a record.
+    // Write the audit record first, so that there is no access without a record.
     let started = opening.write(&key).and_then(|()| opening.note(Step::Open, administrator(), None));
     if let Err(error) = started.and_then(|()| start(arguments.length)) {
         drop(output("systemctl", &["stop", UNIT]));
@@ -205,7 +205,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
 }
 
 fn close() -> anyhow::Result<()> {
-    // The name is for the note; without it support is closed all the same.
+    // The name is only for the audit record, so support is closed even if it cannot be written.
     drop(fs::write(file("closed-by"), administrator()));
     output("systemctl", &["stop", UNIT])?;
     output::set("open", &false);
@@ -233,7 +233,8 @@ impl Opening {
         serde_json::from_slice(&text).with_context(|| format!("read {FOLDER}/opening"))
     }
 
-    /// None of these files is secret, and OpenSSH reads the key as the account's user.
+    /// Writes the files for OpenSSH. They are readable by all: none is secret, and OpenSSH reads
+    /// the key as the account's user.
     fn write(&self, key: &str) -> anyhow::Result<()> {
         drop(fs::remove_dir_all(FOLDER));
         fs::create_dir(FOLDER).with_context(|| format!("make {FOLDER}"))?;
@@ -247,7 +248,7 @@ impl Opening {
             fs::write(file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
             fs::set_permissions(file(name), fs::Permissions::from_mode(0o644))?;
         }
-        // A name that needs no quotes, wherever the program is.
+        // Link the program under a path that needs no quoting, wherever it is installed.
         Ok(std::os::unix::fs::symlink(std::env::current_exe()?, file("palisade"))?)
     }
 

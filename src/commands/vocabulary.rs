@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-/// The verbs of every noun, each with the word that means the same.
+/// The verbs that every noun takes, each with its synonym.
 const VERBS: [(&str, Option<&str>); 5] = [
     ("list", None),
     ("show", None),
@@ -11,7 +11,7 @@ const VERBS: [(&str, Option<&str>); 5] = [
     ("remove", Some("delete")),
 ];
 
-/// Other words for nouns.
+/// The aliases of the nouns.
 const OTHER_NOUNS: [(&str, &[&str]); 18] = [
     ("server", &["servers"]),
     ("customer", &["customers"]),
@@ -50,14 +50,14 @@ const IMPLIED: [(&str, &[&str]); 10] = [
 /// Each line has nouns, verbs that they lack, and what to use in their place.
 const ADVICE: &str = include_str!("verbs.txt");
 
-/// Gives a noun or a verb its other words. No help shows them.
+/// Adds the hidden aliases of a noun or a verb.
 pub(super) fn add_aliases(command: Command, path: &str) -> Command {
     let nouns = OTHER_NOUNS.iter().filter(|(noun, _)| *noun == path).flat_map(|(_, others)| *others);
     let verb = VERBS.iter().find(|(verb, _)| *verb == command.get_name()).and_then(|(_, other)| *other);
     command.aliases(nouns.copied().chain(verb))
 }
 
-/// Whether a word means a noun.
+/// Whether `word` is `noun` or one of its aliases.
 pub(super) fn means(word: &str, noun: &str) -> bool {
     word == noun || OTHER_NOUNS.iter().any(|(candidate, others)| *candidate == noun && others.contains(&word))
 }

@@ -144,7 +144,8 @@ fn first_examples(program: &Command) -> Vec<(String, Vec<OsString>)> {
     acting.map(first).collect()
 }
 
-/// An example with options at each place: in front, between the names, and at the end.
+/// The variants of an example with the options in each position: in front, between the names, and
+/// at the end.
 fn placed(example: &[OsString], path: &str, options: &[&str]) -> Vec<Vec<OsString>> {
     let mut options = Vec::from_iter(options.iter().map(OsString::from));
     // `recover` needs to be told its host.

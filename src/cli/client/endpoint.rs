@@ -1,4 +1,4 @@
-//! Where a host's API is, and how the client knows that it talks to that host.
+//! The address of a host's API, and how the client verifies the host's identity.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -20,8 +20,8 @@ use crate::Failure;
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
-/// How often a connection is tried. While a host renews its certificate, the pinned file and the
-/// console differ for a moment.
+/// How many times a connection is attempted. While a host renews its certificate, the pinned file
+/// and the console's certificate differ for a moment.
 const RENEWAL_ATTEMPTS: usize = 20;
 const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -29,7 +29,7 @@ const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 pub struct Endpoint {
     /// The address that is tried first.
     pub(super) address: SocketAddr,
-    /// More addresses of the same name.
+    /// The other addresses to which the host's name resolves.
     others: Vec<SocketAddr>,
     /// The `Host` header.
     pub(super) authority: String,

@@ -29,7 +29,7 @@ const WEBSOCKET_KEY: &str = "cGFsaXNhZGUgY29tbWFuZA==";
 pub type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 impl Client {
-    /// Opens a WebSocket. The inner error is the host's refusal.
+    /// Opens a WebSocket. The inner `Err` is the answer with which the host has refused it.
     pub async fn open_websocket(&self, path: &str) -> Result<Result<Socket, Answer>, ClientError> {
         let mut request = self.request("GET", path, None)?;
         let headers = [
@@ -49,9 +49,9 @@ impl Client {
         Ok(Ok(Socket::from_raw_socket(upgraded, Role::Client, None).await))
     }
 
-    /// Uploads the parts that a channel gives. An error among them cuts the upload, so that the
-    /// host keeps nothing. No part is sent before the host has agreed, so its refusal is never
-    /// lost.
+    /// Uploads the chunks from a channel. An error in the channel aborts the upload, so that the
+    /// host keeps nothing. No chunk is sent before the host has accepted the request, so a refusal
+    /// is never lost.
     pub async fn upload(
         &self,
         method: &str, path: &str,

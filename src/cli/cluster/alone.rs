@@ -1,5 +1,5 @@
-//! `palisade host run-alone`: starts this host's servers while the cluster cannot decide. It asks
-//! only the engine service, so it also works while `palisade serve` does not.
+//! `palisade host run-alone`: starts this host's servers while the cluster has no quorum. It talks
+//! only to the engine service, so it also works while `palisade serve` does not.
 
 #![expect(clippy::disallowed_methods, reason = "a shell: waits for a dead host to fall silent")]
 
@@ -17,7 +17,8 @@ use serde::Serialize;
 use crate::host::USUAL_CONFIG;
 use crate::{Failure, output};
 
-/// A host that has only just died still counts as answering, for less than this time.
+/// How long to wait for the loss of quorum to show. A host that has just died counts as answering
+/// for less than this time.
 const QUORUM_WAIT_SECONDS: u32 = 10;
 const RISK: &str = "If another host runs one of these servers, it is then on the network twice, until the hosts \
     hear each other again. The data of one of the two is left behind.";

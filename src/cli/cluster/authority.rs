@@ -1,4 +1,4 @@
-//! `palisade cluster authority`: replaces the CA of the hosts' certificates without a pause.
+//! `palisade cluster authority`: replaces the CA of the hosts' certificates without downtime.
 
 use anyhow::anyhow;
 use api_types::cluster::{Cluster, Rotated};
@@ -34,7 +34,7 @@ pub(super) fn run(command: &Authority) -> Result<(), Failure> {
     }
 }
 
-/// An authority as JSON.
+/// A CA in the JSON output.
 #[derive(Serialize)]
 struct Listed<'a> {
     authority: &'a str,
@@ -89,8 +89,8 @@ fn retire(host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The hosts with a certificate of this authority; with `None`, those that have not reported
-/// theirs.
+/// The hosts with a certificate from this CA; with `None`, the hosts that have not reported their
+/// CA.
 fn signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> {
     let signed = cluster.hosts.iter().filter(|host| host.authority.as_deref() == authority);
     signed.map(|host| host.name.as_str()).collect()

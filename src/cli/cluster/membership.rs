@@ -29,9 +29,9 @@ use crate::{Failure, Format, Host, requests, block_on, output, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
-/// A cluster has 31 hosts at most.
+/// The maximum number of hosts in one invitation, since a cluster has at most 31 hosts.
 pub(crate) const MAX_INVITED: i64 = 30;
-/// The longest life of a token.
+/// The maximum lifetime of a join token.
 const MAX_MINUTES: u64 = 15;
 
 #[derive(Subcommand)]
@@ -188,7 +188,7 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the line with which this many hosts join.
+/// Prints the `palisade setup` command with which this many hosts can join.
 pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
     print_line(
         &Issue { minutes: MAX_MINUTES, role: Role::VoterCapable, hosts: None, host: host.clone() },
@@ -220,7 +220,8 @@ fn shared_options(config: &config::Config) -> String {
     if outside.is_empty() { option } else { format!("{option} --outside-allow {outside}") }
 }
 
-/// The secret is made here and printed once. The cluster gets only a key that verifies it.
+/// Creates a join token. Its secret is generated here and printed once; the cluster gets only a key
+/// that verifies it.
 fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToken, Failure> {
     let authority = oldest_authority(host)?;
     let mut id = [0; 16];
@@ -242,7 +243,7 @@ fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToke
     Ok(token)
 }
 
-/// The key hash by which a new host recognises the cluster.
+/// The key hash of the oldest CA, by which a new host recognises the cluster.
 fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
         let cluster: Cluster = requests::get(host, "/cluster")?;
@@ -274,7 +275,7 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
-    // A caller who may only remove hosts gets no list.
+    // This request fails for a caller who may remove hosts but not list their servers.
     let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|servers| servers.ties);
     let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
     if !arguments.confirm && io::stdin().is_terminal() {
@@ -362,7 +363,7 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
             FirewallSwitch::On
         },
     };
-    // Checked first, because the token can be used only once.
+    // Validate before joining, because the token can be used only once.
     provision::check_hosts(std::slice::from_ref(&host))?;
     let join_into = |folder: &Path| {
         provision::check_unused(folder)?;
@@ -428,7 +429,7 @@ fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
 }
 
 /// Connects from each of this host's addresses, since the leader accepts only addresses that it has
-/// seen. These requests have no details, so they admit no host. The answer to the real request
+/// seen. These requests carry no join details, so they add no host. The answer to the real request
 /// names the addresses that failed.
 async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
     for source in details.own_addresses.iter().copied().chain([details.address.ip()]) {

@@ -1,4 +1,4 @@
-//! `palisade storage adopt`: takes in the pool of another cluster, with its servers and backups.
+//! `palisade storage adopt`: adopts the pool of another cluster, with its servers and backups.
 
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -19,7 +19,7 @@ use crate::{Failure, Host, output};
 
 /// The answer that gives a server no network interface.
 const NO_NETWORK: &str = "none";
-/// How often a question is asked before its server is left out.
+/// How many times a question is asked before its server is skipped.
 const MAX_TRIES: usize = 3;
 
 #[derive(Args)]
@@ -77,7 +77,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let pool = adopt_pool(arguments)?;
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
-    let mut new = chosen(listed, &arguments.servers)?;
+    let mut new = select_servers(listed, &arguments.servers)?;
     new.retain(|held| is_new_server(held) || held.has_old_volume || 0 < held.new_copies);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
@@ -125,7 +125,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     last.map_or(Ok(()), Err)
 }
 
-/// Gives a reinstalled host its pool back. A volume that the cluster does not know stays off.
+/// Gives a reinstalled host its pool back. A volume that the cluster does not know is not started.
 pub(crate) fn adopt_again(host: &Host, path: &str) -> Result<(), Failure> {
     run(&Adopt {
         path: path.to_owned(),
@@ -146,7 +146,7 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
     let mut path = path.clone();
     if on.is_none() && !host.is_remote() {
         ensure_engine_service_runs(&host.load()?)?;
-        // A name that is no file here is that of a ZFS dataset.
+        // A path that does not exist on this machine is taken as the name of a ZFS dataset.
         if let Ok(found) = Path::new(&path).canonicalize() {
             path = found.to_string_lossy().into_owned();
         }
@@ -165,7 +165,7 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
 }
 
 /// The servers that `--servers` names, or else all.
-fn chosen(all: Vec<Holding>, typed: &[String]) -> Result<Vec<Holding>, Failure> {
+fn select_servers(all: Vec<Holding>, typed: &[String]) -> Result<Vec<Holding>, Failure> {
     let ids = typed.iter().map(|typed| id_of(&all, typed)).collect::<Result<Vec<_>, _>>()?;
     Ok(all.into_iter().filter(|held| ids.is_empty() || ids.contains(&held.id)).collect())
 }
@@ -187,8 +187,8 @@ const fn is_new_server(held: &Holding) -> bool {
 }
 
 impl Adopt {
-    /// Builds the request for a server. On a terminal it asks for what neither the pool nor the
-    /// options say.
+    /// Builds the request that adopts a server. On a terminal, it prompts for the settings that
+    /// neither the pool nor the options supply.
     fn form_for(&self, held: &Holding) -> Result<PostHolding, Failure> {
         let mut form = PostHolding {
             host: None,
@@ -288,7 +288,7 @@ mod tests {
             ..Holding::default()
         };
         let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(held));
-        let choose = |typed: &str| chosen(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone());
+        let choose = |typed: &str| select_servers(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone());
         assert_eq!([choose("ab02").unwrap(), choose("ab").unwrap()], ["ab02", "cd03"]);
         for typed in ["pbx1", "ab0", "other"] {
             assert!(choose(typed).unwrap_err().to_string().ends_with("pbx1 (ab01), pbx1 (ab02), ab (cd03)"));

@@ -215,7 +215,8 @@ impl ExportTarget {
     /// Writes the export at this path of the API. `what` names it for the user.
     pub(super) fn export(&self, host: &Host, url: &str, what: &str) -> Result<(), Failure> {
         if let Some(stream) = self.stream()? {
-            // A signal ends this process as it ends the rest of its pipeline.
+            // Install no handler: a signal should end this process just as it ends the rest of its
+            // pipeline.
             return block_on(self.fetch(host, url, &stream)).map(|bytes| self.note(bytes));
         }
         let draft = TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
@@ -266,7 +267,7 @@ impl ExportTarget {
     }
 }
 
-/// What an old machine has, for the settings that the user has left open.
+/// The old machine's settings, which are the defaults for the options that the user has not given.
 #[derive(Default)]
 struct OldMachineDefaults {
     address: Option<String>,

@@ -188,7 +188,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             if let Some(task) = &backup.check(*wait)? { switch::print_test_boot_result(task); }
         }
         Command::Export { backup, out } => {
-            // Standard output may be the export.
+            // Print notes to standard error, since the export may go to standard output.
             let id = backup.find(false, |note| eprintln!("{note}"))?;
             let url = format!("{}/export", resource_path("points", &id));
             out.export(&backup.host, &url, &format!("the backup {}", short_id(&id)))?;
@@ -215,7 +215,8 @@ impl Backup {
         wait.wait_for_task(&self.host, &send_empty(&self.host, "POST", &format!("{point}/check"))?)
     }
 
-    /// The id of the backup that is meant. For a server's name, `note` says which one that is.
+    /// Resolves the argument to a backup's id. For a server's name, `note` is called with a text
+    /// that says which backup was chosen.
     fn find(&self, is_for_restore: bool, note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
         let of_server: Vec<Point> = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
@@ -250,7 +251,7 @@ fn has_check_state(point: &Point, state: &CheckState) -> bool {
     point.check.as_ref().is_some_and(|check| check.state == *state)
 }
 
-/// The lists with the backups of these servers, or the one with those of all.
+/// The API paths that list the backups of these servers, or the one path for all servers.
 fn list_paths(dataset: Option<&str>, servers: &[String]) -> Vec<String> {
     let path = |server: Option<&str>| {
         let filter = query_string(&[("dataset", dataset), ("vps", server)]);

@@ -193,7 +193,7 @@ pub struct QualityOptions {
     format: Format,
 }
 
-/// The host to ask, and the parameter that names the system.
+/// The host to query, and the query parameter that selects the telephone system.
 pub(super) type Scope<'a> = (&'a Host, (&'a str, Option<&'a str>));
 
 pub(super) fn of_server(server: &NameArguments) -> Scope<'_> {
@@ -219,7 +219,8 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
             each_page(scope, options, |calls| calls.iter().for_each(output::item))?
         }
         ListFormat::Csv => {
-            // The heading waits for the first page, so that a refusal prints nothing.
+            // Print the heading together with the first page, so that a refused request prints
+            // nothing.
             let mut text = CallRecord::CSV_HEADING.to_owned();
             each_page(scope, options, |calls| {
                 for call in calls.iter() { call.push_csv(&mut text); }
@@ -235,7 +236,8 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
     Ok(())
 }
 
-/// Passes on the calls page by page, the newest first. Returns what the last page says besides.
+/// Passes the calls to a callback page by page, the newest first. Returns the other fields of the
+/// last page.
 fn each_page(
     (host, system): Scope<'_>,
     options: &ListOptions,

@@ -13,7 +13,7 @@ use crate::finding::{Finding, Health};
 use crate::print::plain;
 use crate::{Failure, block_on};
 
-/// The most bytes of one file, so that both fit into a request.
+/// The maximum size of Ceph's configuration and of its keyring, so that both fit into one request.
 const MAX_FILE_BYTES: usize = 24 << 10;
 
 #[derive(Args)]
@@ -42,7 +42,7 @@ pub(super) struct CephFiles {
 }
 
 impl CephFiles {
-    /// A form with the texts of the files.
+    /// Builds a request with the contents of the files.
     pub(super) fn form(&self) -> Result<PostPool, Failure> {
         let read = |path: &PathBuf| {
             let flaw = match config::text_file::read(path) {

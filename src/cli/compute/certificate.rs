@@ -205,7 +205,7 @@ fn acme(
     Ok(())
 }
 
-/// Waits for the end of an order, and says what has come of it.
+/// Waits until an ACME order has finished, and prints its outcome.
 fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Failure> {
     use CertificateState as State;
     let poll = || get::<Received<Certificate>>(host, &resource_path("certificates", name));

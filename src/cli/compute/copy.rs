@@ -60,7 +60,7 @@ struct ServerPath<'a> {
 }
 
 impl<'a> ServerPath<'a> {
-    /// Reads `NAME:/PATH`. A file here with such a name is written `./NAME:/PATH`.
+    /// Parses `NAME:/PATH`. A local file with such a name must be written `./NAME:/PATH`.
     fn parse(typed: &'a str) -> Option<Self> {
         let (server, path) = typed.split_once(':')?;
         (!server.is_empty() && !server.contains('/') && path.starts_with('/'))
@@ -108,7 +108,7 @@ pub(super) fn interrupted(error: ClientError, what: &str) -> Failure {
     }
 }
 
-/// Runs a copy to its end, or until Ctrl-C or SIGTERM cuts it.
+/// Runs a copy until it finishes, or until Ctrl-C or SIGTERM aborts it.
 pub(super) fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failure> {
     block_on(async {
         let listen = |kind| signal(kind).context("listen for signals");
@@ -122,7 +122,7 @@ pub(super) fn until_signal<T>(copy: impl Future<Output = T>) -> Result<T, Failur
     })
 }
 
-/// Hands what is written to the task that uploads it.
+/// A writer that passes its data to the task that uploads it.
 struct UploadWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
 impl Write for UploadWriter {
@@ -164,8 +164,8 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
         Some(found) => pack(found, &typed, ProgressWriter::new(out, "copying", total)),
         None => io::copy(&mut io::stdin(), out).map(drop),
     });
-    // Ctrl-C also ends the program that feeds standard input. If this one outlived the signal, it
-    // could take that for the end of the file, and save half of it.
+    // Ctrl-C also ends the program that feeds standard input. If this process outlived the signal,
+    // it could mistake that for the end of the file, and save half of it.
     let uploaded: Option<Uploaded> =
         if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }?;
     let Uploaded { replaced, replaced_count } = uploaded.unwrap_or_default();

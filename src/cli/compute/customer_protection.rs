@@ -1,4 +1,5 @@
-//! The commands of protection with `--customer`: they concern only that customer's systems.
+//! The protection commands with `--customer`, which apply only to that customer's telephone
+//! systems.
 
 use std::net::IpAddr;
 
@@ -78,7 +79,7 @@ impl CustomerScope {
     }
 }
 
-/// A customer at a host.
+/// Sends the requests about one customer to a host.
 #[derive(Clone, Copy)]
 pub struct CustomerClient<'a> {
     pub host: &'a Host,

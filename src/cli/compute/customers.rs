@@ -108,7 +108,7 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
     let form = PostCustomer { name: name.clone(), quota, admin, server, display_name, contact, note };
     let added: Received<CustomerAdded> = send(host, "POST", "/partitions", &form)?;
     let task = added.server.as_ref().and_then(|server| server.started.task.as_deref());
-    // The secrets are printed before the wait, which may fail.
+    // Print the secrets before waiting, since the wait may fail.
     match format {
         Format::Json => output::indented(&added),
         Format::Text => print_added(&added, host)?,
@@ -193,7 +193,7 @@ fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failur
     .into())
 }
 
-/// Removes an empty customer at once. Any other needs confirmation on a terminal, or `is_sure`.
+/// Removes a customer. One that is not empty needs confirmation on a terminal, or `is_sure`.
 pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
     let shown = match get::<CustomerQuotas>(host, &path) {

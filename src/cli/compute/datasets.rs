@@ -39,7 +39,7 @@ const TABLE: Table<Dataset, 6> = Table {
     empty: "no datasets; `palisade backup dataset add NAME` adds one",
 };
 
-/// The table if any dataset is in a repository.
+/// The table that is used instead if any dataset is in a restic repository.
 const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
     headings: [
         "DATASET",
@@ -224,7 +224,7 @@ impl Keys {
         Ok(())
     }
 
-    /// The password and the variables.
+    /// Reads the repository's password and the environment variables for restic.
     fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
         let in_file = variables.as_mut().and_then(env_file::take_password);

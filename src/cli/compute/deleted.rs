@@ -46,7 +46,7 @@ pub(super) fn list_customers(List { format, host }: &List) -> Result<(), Failure
     all_pages(host, "/removed-partitions", "").map(|all| CUSTOMER_TABLE.print(&all, *format))
 }
 
-/// Has the user at a terminal type a name.
+/// Asks the user at a terminal to confirm by typing `name`.
 pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Failure> {
     if is_sure || !std::io::stdin().is_terminal() {
         return Ok(());
@@ -98,7 +98,8 @@ pub(super) fn delete_server(
     Ok(())
 }
 
-/// `no_live_one` is the answer if there is no deleted server of that name either.
+/// Erases a deleted server. Fails with `no_live_one` if there is no deleted server of that name
+/// either.
 fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -> Result<(), Failure> {
     let all: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
     let by_id = || all.iter().find(|server| server.id.starts_with(typed));
@@ -122,7 +123,8 @@ pub(super) fn undelete_server(target: &ServerWaitArguments, new: Option<&String>
     Ok(())
 }
 
-/// `no_live_one` is the answer if there is no removed customer of that name either.
+/// Erases a removed customer. Fails with `no_live_one` if there is no removed customer of that name
+/// either.
 pub(super) fn purge_customer(
     host: &Host,
     typed: &str,

@@ -135,7 +135,8 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
     server.nics.iter().enumerate().map(row).collect()
 }
 
-/// A server needs no recovery point if another host has its pool, but it may have one too.
+/// The table cell about a server's recovery. A server in a shared pool needs no recovery point, but
+/// may have one too.
 fn recovery_cell(server: &Server) -> String {
     let shared = server.shared_with.as_ref().map(|hosts| {
         if hosts.is_empty() { "shared pool, on no other host" } else { "shared pool" }.to_owned()
@@ -165,7 +166,7 @@ pub(super) fn format_copy_hosts(server: &Server) -> Option<String> {
     (!hosts.is_empty()).then(|| hosts.join(", "))
 }
 
-/// The other cluster, while a site runs a server in place of its source.
+/// Names the other cluster while a site runs a server in place of its source cluster.
 fn format_takeover(server: &Server) -> String {
     plain(&match (&server.taken_over_by, &server.from_site) {
         (Some(site), _) => {

@@ -18,7 +18,7 @@ use crate::{Failure, Host, output};
 
 /// How long `undrain` waits for free capacity on its host, which may have started a moment ago.
 const WAIT_FOR_ROOM: Duration = Duration::from_secs(15);
-/// How long `drain` waits for hooks after the last move. One is ended after two minutes.
+/// How long `drain` waits for hooks after the last move. A hook is killed after two minutes.
 const WAIT_FOR_HOOKS: Duration = Duration::from_secs(150);
 
 #[derive(Args)]
@@ -66,7 +66,8 @@ pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the host once all its servers have moved; `None` with `--no-wait`.
+/// Drains or undrains a host, and returns it once all its servers have moved; `None` with
+/// `--no-wait`.
 fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Option<HostServers>, Failure> {
     let Arguments { id, deadline, wait, host } = arguments;
     let path = resource_path("hosts", id);
@@ -98,7 +99,7 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     .into())
 }
 
-/// Prints each server that has moved, and then its phones, until nothing is left that could go on.
+/// Prints each server that has moved, and then its phones, until no move can make further progress.
 #[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
 fn follow(
     host: &Host,

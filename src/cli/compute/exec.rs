@@ -22,9 +22,9 @@ use crate::client::Socket;
 use crate::print::plain;
 use crate::{Failure, Host, block_on, checked};
 
-/// The most input that goes into one frame.
+/// The maximum number of input bytes in one frame.
 const INPUT_PART_BYTES: usize = 64 << 10;
-/// The exit code of a program whose reader has closed the pipe: 128 and SIGPIPE.
+/// The exit code of a program whose reader has closed the pipe: 128 + SIGPIPE.
 const BROKEN_PIPE: u8 = 141;
 
 #[derive(Args)]
@@ -163,7 +163,7 @@ async fn print_output(mut from_host: SplitStream<Socket>) -> Result<(), Failure>
     Err(anyhow!("the connection to the host was lost before the command had ended").into())
 }
 
-/// Reads the host's last message, which is a code of the API's errors and a sentence.
+/// Parses the host's last message, which has an API error code and a sentence.
 fn failure_of(text: &str) -> Failure {
     use ProblemCode::{
         Busy, GuestUnreachable, Internal, InvalidField, InvalidJson, InvalidParameter, NoLeader,

@@ -7,7 +7,7 @@ use super::{Amount, format_seconds, word};
 use crate::address::seconds;
 use crate::print::plain;
 
-/// The shortest and the longest age that a host accepts.
+/// The range of values that a host accepts for the maximum age of a recovery point.
 const MAX_AGE_SECONDS: std::ops::RangeInclusive<u64> = 60..=31 * 86_400;
 
 #[derive(Args)]
@@ -43,7 +43,7 @@ fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
     }
 }
 
-/// A job's failover, and what it can lose; `None` for a backup job.
+/// Describes a job's failover mode, and how much data a failover can lose; `None` for a backup job.
 pub(super) fn describe(job: &Schedule) -> Option<String> {
     let cycle = format_seconds(u64::from(job.every_minutes) * 60);
     let loss = format!("it loses what was written since the last recovery point, usually up to {cycle}");

@@ -137,7 +137,7 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the forwards and names that a server lost when it came here.
+/// Prints the forwards and names that a server lost, for example in a restore or an import.
 pub(super) fn print_lost(lost: Option<&LostReachability>) {
     for detail in lost.into_iter().flat_map(|reachability| &reachability.details) { println!("{}", plain(detail)); }
 }

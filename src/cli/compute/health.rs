@@ -10,7 +10,7 @@ pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
     Vec::from_iter(some.map(|(count, one, many)| counted(*count, one, many))).join(", ")
 }
 
-/// What is wrong, the worst first, or else the state.
+/// Lists the servers' problems, the worst first; if there are none, gives the state.
 pub(super) fn troubles(health: &Health) -> String {
     let wrong = listed(&[
         (health.down as u64, "down", "down"),

@@ -9,7 +9,7 @@ use super::{format_time, tasks};
 use crate::address::seconds;
 use crate::print::counted;
 
-/// What a command adds about a server whose wait has ended at the deadline.
+/// The note for a server whose wait for a gap between calls has reached its deadline.
 pub(super) const OVERDUE: &str = "the deadline came first, so calls in progress were cut";
 
 /// Whether a server stops only between calls.
@@ -41,7 +41,8 @@ pub struct IdleArguments {
 }
 
 impl IdleArguments {
-    /// The request always states the choice, since a host of version 0.3.0 has another default.
+    /// Builds the request, which always states the choice, since a host of version 0.3.0 has
+    /// another default.
     pub(super) const fn form(self) -> PostWhenIdle {
         PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }
     }
@@ -53,7 +54,7 @@ pub(super) fn parse_deadline(typed: &str) -> Result<u32, String> {
     allowed.ok_or_else(|| "it is more than a day; use a time up to 24h, such as 30m".to_owned())
 }
 
-/// Such as `2 calls of pbx1`.
+/// Formats a server's number of calls, such as `2 calls of pbx1`.
 pub(super) fn format_calls(name: &str, calls: Option<u32>) -> String {
     match calls {
         Some(0) => format!("a quiet moment of {name}"),
@@ -62,7 +63,8 @@ pub(super) fn format_calls(name: &str, calls: Option<u32>) -> String {
     }
 }
 
-/// A deadline is less than a day away, so its date is left out.
+/// Formats a wait with its deadline. The date is left out, since a deadline is less than a day
+/// away.
 pub(super) fn format_wait(calls: &str, deadline: &Time) -> String {
     let time = format_time(deadline);
     format!("waits for {calls}, until {} at the latest", time.split_once(' ').map_or("", |(_, time)| time))

@@ -123,7 +123,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A registry's address as it is, and a path as a full one.
+/// Makes a path absolute, and returns a registry's address unchanged.
 fn full_source(typed: &str) -> Result<String, Failure> {
     if typed.contains("://") {
         return Ok(typed.to_owned());
@@ -131,8 +131,8 @@ fn full_source(typed: &str) -> Result<String, Failure> {
     Ok(std::path::absolute(typed).map_err(anyhow::Error::from)?.to_string_lossy().into_owned())
 }
 
-/// The `--image` of a new server. A bare word names an added image, unless a file here has that
-/// name.
+/// Resolves the `--image` of a new server. A bare word names an added image, unless a local file
+/// has that name.
 pub(super) fn name_or_source(typed: &str) -> Result<String, Failure> {
     let is_name = !typed.contains(['/', '.', ':']) && !Path::new(typed).exists();
     if is_name { Ok(typed.to_owned()) } else { full_source(typed) }

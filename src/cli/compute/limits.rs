@@ -59,8 +59,8 @@ impl Limits {
         }
     }
 
-    /// The allowed addresses of a server that `had` some and is to lose those in `removed`; `None`
-    /// if nothing is added or removed.
+    /// The server's new list of allowed addresses: those in `had`, plus the added ones, minus
+    /// `removed`. Returns `None` if nothing is added or removed.
     pub(super) fn allowed_after(
         &self,
         had: impl FnOnce() -> Result<Vec<String>, Failure>,

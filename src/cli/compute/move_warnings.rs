@@ -25,8 +25,8 @@ pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
     warn(all.iter().filter(|server| is_on(server, of)))
 }
 
-/// Warns and asks before a server is made. Without a named host, the cluster chooses that of its
-/// network.
+/// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
+/// the server's network.
 pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
     let Some(chosen) = &form.host else { return Ok(()) };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
@@ -52,7 +52,8 @@ fn is_on(server: &Server, host: &str) -> bool {
     server.host.name.eq_ignore_ascii_case(host) || server.host.id == host
 }
 
-/// Of the servers that share a warning about a network, the first one stands for all.
+/// Prints the warnings. One that several servers share about a network is printed only for the
+/// first.
 fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
     let mut said = BTreeSet::new();
     let mut cuts_off = false;

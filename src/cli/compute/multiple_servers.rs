@@ -23,8 +23,8 @@ pub struct ServerListArguments {
 }
 
 impl ServerListArguments {
-    /// With several names, the JSON is a list of their results, and the exit code is that of the
-    /// first failure.
+    /// Runs `act` for each server. With several names, the JSON is a list of their results, and the
+    /// exit code is that of the first failure.
     pub(super) fn each(&self, act: impl Fn(&ServerWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {
         let act_on = |name: &String| {
             let server = NameArguments { name: name.clone(), host: self.host.clone() };
@@ -53,7 +53,8 @@ impl ServerListArguments {
         Err(Failure::Command(code))
     }
 
-    /// A mistyped name ends the command before it has changed anything.
+    /// Fails unless all servers exist, so that a mistyped name ends the command before it has
+    /// changed anything.
     fn require_all(&self) -> Result<(), Failure> {
         for name in &self.names {
             let path = format!("{}?usage=false", resource_path("vps", name));

@@ -245,13 +245,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
             if span.is_some() || policy.on_move.is_some() {
-                if let Some(network) = &listed(host, name) { print_following(network); }
+                if let Some(network) = &find_network(host, name) { print_following(network); }
             }
             if form.reaches.is_some() {
-                if let Some(network) = &listed(host, name) { print_reach(network); }
+                if let Some(network) = &find_network(host, name) { print_reach(network); }
             }
             if fence.is_some() {
-                if let Some(network) = &listed(host, name) { print_fence(network); }
+                if let Some(network) = &find_network(host, name) { print_fence(network); }
             }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
@@ -332,7 +332,7 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     };
     submit(host, "POST", "/networks", &form)?;
     println!("added the network {name}, {range}");
-    if let Some(added) = &listed(host, name) {
+    if let Some(added) = &find_network(host, name) {
         output::set("network", added);
         let bridge = plain(&added.bridge);
         if added.own == Some(true) {
@@ -350,13 +350,15 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A role may change networks without being allowed to list them.
-fn listed(host: &Host, name: &str) -> Option<ServerNetwork> {
+/// Looks a network up. This can give `None` for an existing one, since a role may change networks
+/// without being allowed to list them.
+fn find_network(host: &Host, name: &str) -> Option<ServerNetwork> {
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").ok()?;
     networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name))
 }
 
-/// The whole list after a change, as the API takes it; `None` if no change is asked for.
+/// The whole new list of `--reach` entries, as the API expects it; `None` if no change is
+/// requested.
 fn changed_reaches(
     host: &Host,
     name: &str,

@@ -12,7 +12,7 @@ use crate::print::plain;
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
-/// The most addresses in a cell of the table. JSON has more.
+/// The maximum number of addresses in a table cell. The JSON output has more.
 const MAX_NAMED: usize = 3;
 
 const RULES: Table<ServerPortRule, 2> = Table {
@@ -154,7 +154,7 @@ fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
     })
 }
 
-/// What the filter of a server has seen; `None` if that is unknown.
+/// Fetches the clients that a server's filter has recorded; `None` if they are unknown.
 pub(super) fn visits_of(host: &Host, server: &Server) -> Option<ServerPortVisits> {
     get::<ServerPorts>(host, &path_of(&server.id)).ok()?.visits
 }

@@ -13,7 +13,7 @@ pub(super) fn start(target: &ServerWaitArguments) -> Result<(), Failure> {
     wait_for_start_or_stop(target, "start")
 }
 
-/// Only a stop that waits for calls has a task.
+/// Stops a server. This creates a task only if the stop waits for calls to end.
 pub(super) fn stop(target: &ServerWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
     let form =
         PostServerStop { grace_seconds: grace, when_idle: idle.when_idle, deadline_seconds: idle.deadline };
@@ -27,7 +27,7 @@ pub(super) fn stop(target: &ServerWaitArguments, grace: Option<u32>, idle: WhenI
     Ok(())
 }
 
-/// A server that is switched off is only started, which needs no task.
+/// Restarts a server. A stopped server is just started, which needs no task.
 pub(super) fn restart(target: &ServerWaitArguments, idle: IdleArguments) -> Result<(), Failure> {
     let host = &target.server.host;
     let answer: StartedTask = send(host, "POST", &target.path("restart"), &idle.form())?;

@@ -12,7 +12,7 @@ use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
-/// The most servers that a line names.
+/// The maximum number of servers that are named in one line.
 const MAX_NAMED: usize = 8;
 
 const HOSTS: Table<HostReadiness, 5> = Table {

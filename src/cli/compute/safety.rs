@@ -69,7 +69,7 @@ pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), F
     Vec::from_iter(ends).into_iter().collect()
 }
 
-/// What becomes of a server, as the end of a sentence about its host's death.
+/// Describes what happens to a server if its host fails, as the second half of a sentence.
 fn outcome_text(survival: &ServerSurvival) -> String {
     let to = text_or_empty(survival.to.as_ref().map(|to| &to.name));
     let reason = text_or_empty(survival.reason.as_ref());

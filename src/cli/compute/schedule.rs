@@ -22,7 +22,7 @@ use crate::print::{counted, plain};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
-/// The most runs that the `show` command lists.
+/// The maximum number of runs that `show` lists.
 const MAX_RUNS_SHOWN: usize = 10;
 
 const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {

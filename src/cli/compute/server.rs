@@ -433,7 +433,7 @@ struct Changes {
 }
 
 fn parse_grace_seconds(typed: &str) -> Result<u32, String> {
-    // The host refuses a time that is too long, and says which is the longest.
+    // Set no upper limit here: the host refuses a time that is too long, and names the maximum.
     typed.parse().or_else(|_| seconds(typed)).map(|seconds: u64| seconds.try_into().unwrap_or(u32::MAX))
 }
 
@@ -514,7 +514,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 impl ServerWaitArguments {
-    /// The path of something that belongs to this server.
+    /// The API path of a resource that belongs to this server.
     pub(super) fn path(&self, rest: &str) -> String {
         format!("{}/{rest}", resource_path("vps", &self.server.name))
     }
@@ -580,7 +580,8 @@ fn create(arguments: &Create) -> Result<(), Failure> {
     let created: ServerCreated = send(host, "POST", "/vps", &form)?;
     let task = wait.wait_for_task(host, &created.started)?;
     let started = task.map_or(Ok(()), |task| display::wait_and_print_location(host, &task));
-    // The server exists even if it does not start, and its passwords are never shown again.
+    // Print the accounts first: the server exists even if it does not start, and its passwords are
+    // never shown again.
     print_accounts(&created);
     if arguments.iso.is_some() && started.is_ok() {
         println!(
@@ -637,7 +638,7 @@ pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
 }
 
 pub(super) fn print_accounts(ServerCreated { accounts, echo_number, .. }: &ServerCreated) {
-    // JSON has the passwords itself, and standard error often goes to a log.
+    // The JSON result already has the passwords, and standard error often goes to a log.
     if output::is_json() { return; }
     let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
@@ -678,8 +679,8 @@ impl Changes {
     }
 }
 
-/// The request for `server set`. Rules and allowed addresses are sent whole, so they need the
-/// server as it is.
+/// Builds the request for `server set`. Rules and allowed addresses are sent as whole lists, so
+/// their current values come from `present`.
 fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
     let Set { changes, limits, checks, safety, .. } = set;
     let allowed =

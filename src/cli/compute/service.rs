@@ -15,11 +15,11 @@ use crate::{Failure, Format};
 
 /// The ids of the options in [`Checks`].
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
-/// A system that grants registrations of at most this length needs no advice. Some add a few
-/// seconds to what is set.
+/// A telephone system whose registrations expire within this time needs no advice. Some systems add
+/// a few seconds to the configured expiry.
 const SHORT_REGISTRATION_SECONDS: u32 = 150;
 
-/// Why a list of phones may lack some.
+/// The possible reasons why a list of phones is incomplete.
 const UNSEEN: &str = "the server's host is down or has just started, no sensor sees the server, or its phones use \
                       TLS and it sends no reports";
 
@@ -115,7 +115,7 @@ pub(super) fn list_phones(
     Ok(())
 }
 
-/// The rows of `server show` for a server's service and its endings.
+/// The rows of `server show` about a server's service, and about how its runs have ended.
 pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     let restarts = if server.restart_when_silent { ", restarted when silent" } else { "" };
     let check = format!("{}{restarts}", plain(&server.check));
@@ -170,7 +170,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     rows
 }
 
-/// How long phones could be away, and how to shorten that.
+/// Says how long phones could take to register again, and how to shorten that.
 fn time_away(seconds: u32) -> String {
     let time = format!("up to {} after a restart or a move", format_seconds(seconds.into()));
     if seconds <= SHORT_REGISTRATION_SECONDS {
@@ -179,7 +179,7 @@ fn time_away(seconds: u32) -> String {
     format!("{time}; to shorten that, set `maximum_expiration` (Asterisk) or `max_expires` (Kamailio) to 120")
 }
 
-/// The phones in a table: `6+` where there may be more.
+/// The table cell with the number of phones, such as `6+` if there may be more.
 pub(super) fn phones_cell(service: &Service) -> String {
     let known = service.phones.map(|count| count.to_string());
     known.or(service.at_least_phones.map(|count| format!("{count}+"))).unwrap_or_default()

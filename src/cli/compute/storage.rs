@@ -35,7 +35,7 @@ use crate::{Failure, Format, Host, block_on, output};
 const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
 /// How many times, and at what interval, a newly started engine service is polled.
 const STARTUP_POLL_COUNT_AND_INTERVAL: (u32, Duration) = (150, Duration::from_millis(200));
-/// For the commands that take a moment, and have no `--no-wait`.
+/// Always waits. The commands that use this are quick, and have no `--no-wait`.
 const WAIT: Wait = Wait { no_wait: false };
 
 /// A storage pool together with its host: one row of `palisade storage list`.
@@ -46,7 +46,7 @@ struct PoolOfHost {
     host: HostName,
 }
 
-/// A host whose pools are printed as JSON. They are missing in `rest`.
+/// A host, split into its pools, which are printed as JSON, and all its other fields in `rest`.
 #[derive(Deserialize)]
 struct HostWithPools {
     pools: Vec<Received<Pool>>,

@@ -102,7 +102,7 @@ pub fn run(Arguments { command, servers, limit, list }: &Arguments) -> Result<()
         Some(Command::Show(TaskArguments { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
         Some(Command::Wait(TaskArguments { id, host })) => {
             let ended = output::aside(|| wait_until_task_ends(host, id));
-            // A script also gets a task that has failed.
+            // Print the task as JSON even if it has failed, so that scripts can inspect it.
             if ended.is_err() && output::is_json() {
                 if let Ok(task) = &get(host, &resource_path("vps-tasks", id)) { show(task); }
             }
@@ -141,7 +141,7 @@ fn show(task: &Task) {
     ]);
 }
 
-/// How many phones are back; empty if the task has interrupted none.
+/// Says how many phones have registered again; empty if the task has interrupted none.
 fn format_phones(task: &Task) -> String {
     let so_far = if task.awaits_phones { "so far, " } else { "" };
     task.phones_back.as_ref().map(|count| format!("{so_far}{}", plain(&count.detail))).unwrap_or_default()
@@ -195,13 +195,14 @@ pub(super) fn format_long_wait(task: &Task) -> Option<String> {
     idle::format_task_wait(task).or(lease)
 }
 
-/// The long waits that a command has printed. They stay when the status line changes, and reach a
-/// script's log, which has no status line.
+/// The long waits that a command has already printed. They get their own lines, which stay when the
+/// status line changes and also reach a script's log.
 #[derive(Default)]
 pub(super) struct PrintedWaits(BTreeSet<String>);
 
 impl PrintedWaits {
-    /// Prints the first note about a task or a server, to standard error.
+    /// Prints a note about a task or a server to standard error, unless one was already printed for
+    /// it.
     pub(super) fn print_once(&mut self, about: &str, note: &str) {
         if self.0.insert(about.to_owned()) {
             clear_status_line();
@@ -214,7 +215,8 @@ impl PrintedWaits {
 #[derive(Default)]
 pub(super) struct Status {
     pub(super) line: String,
-    /// The name and the bytes of a step that copies data. They take the place of the line.
+    /// The name and the progress of a step that copies data. If set, they are shown instead of the
+    /// status line.
     pub(super) copy: Option<(String, Extent)>,
 }
 
@@ -252,7 +254,7 @@ pub(super) fn poll<T: DeserializeOwned>(
     loop {
         match get::<Value>(host, path) {
             Ok(answer) => {
-                // An answer that cannot be read is no reason to ask again.
+                // Do not retry if the answer cannot be parsed.
                 let answer = T::deserialize(answer).context("read the host's answer")?;
                 match waiting(&answer) {
                     Some(Status { copy: Some((what, extent)), .. }) => progress.show(&what, extent),
@@ -307,7 +309,7 @@ fn update_started(task: &Task) {
     }
 }
 
-/// The error of a task that has failed or was cancelled.
+/// Fails if the task has failed or was cancelled.
 pub(super) fn require_success(task: &Task) -> Result<(), Failure> {
     let problem = problem_text(task.problem.as_ref());
     let id = short_id(&task.id);

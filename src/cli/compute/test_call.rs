@@ -91,7 +91,7 @@ fn stat_rows(call: &TestCall) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The rows of `server show`. An older host has none.
+/// The rows of `server show` about test calls; none if the host is too old to have them.
 pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> {
     let Ok(calls) = get::<ServerTestCalls>(host, &path_of(&server.id)) else { return Vec::new() };
     let describe = |call: TestCall| {

@@ -1,4 +1,5 @@
-//! `palisade server update` and `server updates`. The cluster does the work, and these only watch.
+//! `palisade server update` and `server updates`. The cluster runs the updates; these commands only
+//! start and follow them.
 
 use std::collections::BTreeSet;
 
@@ -23,9 +24,9 @@ use crate::progress::clear_status_line;
 use crate::table::Table;
 use crate::{Failure, Format, Host, Received, output};
 
-/// The rows of one request, which is the most that the API gives.
+/// The number of rows per request, which is the API's maximum.
 const ROWS_PER_PAGE: usize = 200;
-/// The last lines of its output that are shown for a server whose update has failed.
+/// How many of the last lines of output are shown for a server whose update has failed.
 const FAILURE_LINES: usize = 10;
 
 const TABLE: Table<Batch, 7> = Table {

@@ -79,7 +79,8 @@ enum Format {
     Json,
 }
 
-/// A month whose servers are printed as JSON. They are missing in `rest`.
+/// A month's usage, split into its servers, which are printed as JSON, and all other fields in
+/// `rest`.
 #[derive(Deserialize)]
 struct WithServers {
     servers: Vec<Received<UsageRow>>,

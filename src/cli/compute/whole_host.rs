@@ -16,12 +16,13 @@ use crate::requests::{get, send};
 use crate::print::plain;
 use crate::{Failure, Host, output};
 
-/// Running tasks come first in this list. A task beyond its end is fetched separately.
+/// The path of the task list, in which running tasks come first. A task that is not on this page is
+/// fetched separately.
 const TASK_LIST: &str = "/vps-tasks?per=200";
 /// The codes with which a failback is refused while a host that has just started does not answer
 /// yet.
 const NOT_BACK_YET: [ProblemCode; 2] = [ProblemCode::HostInactive, ProblemCode::HostNotReady];
-/// How often such a failback is asked for again, and the pause before that.
+/// How many times such a refused failback is retried, and the pause before each retry.
 const FAILBACK_REPEATS: u32 = 30;
 const FAILBACK_PAUSE: Duration = Duration::from_secs(1);
 
@@ -63,7 +64,7 @@ pub(super) fn run(
     }
 }
 
-/// Says what becomes of each server, and returns the names of those for which the work has failed.
+/// Prints the outcome for each server, and returns the names of the servers whose task has failed.
 pub(super) fn follow(
     host: &Host,
     tasks: &mut [Task],
@@ -105,7 +106,7 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
         notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
         let HostTasksStarted { mut tasks, skipped } = request()?;
-        // A running move is repeated in each answer.
+        // Skip known tasks, since each answer lists a running move again.
         tasks.retain(|task| all.tasks.iter().all(|known| known.id != task.id));
         all.tasks.extend(tasks);
         all.skipped = skipped;
@@ -113,7 +114,7 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
     Ok(all)
 }
 
-/// Replaces each task with its state at its end.
+/// Waits until all tasks have ended, and replaces each with its final state.
 fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
     let mut notes = PrintedWaits::default();
     let mut lost = None;
@@ -140,7 +141,7 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
     lost.map_or(Ok(()), Err)
 }
 
-/// Prints one line about a task's server, and returns whether the task has done its work.
+/// Prints one line about a task's server, and returns whether the task has succeeded.
 fn print_result(host: &Host, task: &Task) -> bool {
     let id = task.server.as_ref().map_or("-", |server| &server.id);
     let settled = tasks::require_success(task).and_then(|()| display::wait_until_settled(host, id));

@@ -56,7 +56,8 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
     }
 }
 
-/// The change of one setting, and its value as `show` prints it. The cluster checks its range.
+/// Parses the change of one setting, and returns it with the value as `show` prints it. The cluster
+/// checks the value's range.
 fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, String), String> {
     let whole = arguments.join(" ");
     let number = || {
@@ -75,14 +76,14 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
             listed(patch.sip_ports.insert(ranges).iter().map(port_range))
         }
         "block_seconds" => {
-            // The name says the unit of a bare number.
+            // The setting's name gives the unit of a bare number.
             let length = |word: &str| {
                 word.parse().or_else(|_| seconds(word)).map_err(|why| format!("'{word}': {why}"))
             };
             listed(patch.block_seconds.insert(words(&whole).map(length).collect::<Result<_, _>>()?))
         }
         "blocked_user_agents" => {
-            // A name may have blanks, so only commas and the shell separate them.
+            // A name may contain spaces, so split only at commas and between arguments.
             let names = arguments.iter().flat_map(|argument| argument.split(',')).map(str::trim);
             let names = names.filter(|name| !name.is_empty() && whole != "none").map(str::to_owned);
             listed(patch.blocked_user_agents.insert(names.collect()))

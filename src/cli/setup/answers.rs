@@ -8,7 +8,7 @@ use config::{never_block, provision};
 use consensus::rt::join::JoinToken;
 use ipnet::IpNet;
 
-/// The port for other hosts, if an answer has none.
+/// The default cluster port, for an answer that names none.
 const USUAL_PORT: u16 = 7_100;
 /// The port of a mail server, if an answer has none (RFC 6409).
 const SUBMISSION_PORT: u16 = 587;
@@ -19,7 +19,7 @@ pub(super) enum Cluster {
     Join,
 }
 
-/// The value of `--join`. A token admits one host, so it has one for each.
+/// The value of `--join`. It has one token for each invited host, since a token admits only one.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Invitation {
     pub via: SocketAddr,
@@ -27,7 +27,7 @@ pub(crate) struct Invitation {
 }
 
 impl Invitation {
-    /// Whether the tokens name the CA with this hash, which is their second part.
+    /// Whether the tokens come from the CA with this hash. A token's second part is its CA's hash.
     pub(super) fn is_from(&self, authority: [u8; 32]) -> bool {
         let named = |token: &JoinToken| token.to_string().split('.').nth(1).map(str::to_owned);
         self.tokens.iter().all(|token| named(token) == named(&JoinToken::new(authority, [0; 16], [0; 32])))
@@ -65,7 +65,7 @@ pub(super) fn name(answer: &str) -> Result<String, String> {
     }
 }
 
-/// The address of any host.
+/// Parses the address of any host.
 pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
     let without_port = || answer.parse::<IpAddr>().map(|address| SocketAddr::new(address, USUAL_PORT));
     let address =
@@ -74,7 +74,7 @@ pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
         .ok_or_else(|| format!("'{answer}' is not the address of a host, such as 10.0.0.1 or 10.0.0.1:7100"))
 }
 
-/// An address of this machine, whose console has `console_port`.
+/// Parses an address of this machine, whose console uses `console_port`.
 pub(super) fn own_address(answer: &str, present: &[Device], console_port: u16) -> Result<SocketAddr, String> {
     let address = address(answer)?;
     let addresses: Vec<IpAddr> = present.iter().flat_map(|device| device.addresses.iter().copied()).collect();
@@ -112,7 +112,7 @@ pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
     items(answer).map(network).collect()
 }
 
-/// An error quotes nothing, since the answer has secrets.
+/// Parses the value of `--join`. An error does not quote it, since it contains secrets.
 pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
     let form =
         "it is not ADDRESS,TOKEN; `palisade cluster token add --hosts 1` on a host prints the whole line";
@@ -123,7 +123,7 @@ pub(super) fn invitation(answer: &str) -> Result<Invitation, String> {
     if tokens.is_empty() { Err(form.to_owned()) } else { Ok(Invitation { via, tokens }) }
 }
 
-/// The subnet of a range, and the range as the API takes it.
+/// Parses a range of addresses for servers. Returns its subnet, and the range in the API's format.
 pub(super) fn server_addresses(answer: &str, subnets: &[Subnet]) -> Result<(Subnet, String), String> {
     let ends =
         answer.split_once('-').map(|(first, last)| [first, last].map(|end| end.trim().parse::<IpAddr>()));
@@ -146,7 +146,8 @@ pub(super) fn ranges(subnets: &[Subnet]) -> String {
     }
 }
 
-/// Catches an answer to another question. The cluster checks the rest.
+/// Checks an e-mail address only enough to catch an answer to another question. The cluster checks
+/// the rest.
 pub(super) fn email(answer: &str) -> Result<String, String> {
     let parts = answer.split_once('@').filter(|(user, domain)| !user.is_empty() && !domain.is_empty());
     let address = (parts.is_some() && !answer.contains(' ')).then(|| answer.to_owned());
@@ -173,7 +174,7 @@ pub(super) fn text(answer: &str) -> Result<String, String> {
     }
 }
 
-/// Also accepts `none`.
+/// Wraps a parser so that it also accepts `none`.
 pub(super) fn optional<T>(
     read: impl Fn(&str) -> Result<T, String>,
 ) -> impl Fn(&str) -> Result<Option<T>, String> {

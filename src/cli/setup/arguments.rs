@@ -31,7 +31,8 @@ pub struct Arguments {
     pub(super) state: PathBuf,
 }
 
-// The answers that the command line gives. They are text, since they are read like typed ones.
+// The answers given on the command line. They are strings, since they are parsed like typed
+// answers.
 #[derive(Args, Default, PartialEq)]
 pub(super) struct SetupOptions {
     /// Start a new cluster
@@ -113,7 +114,7 @@ pub(super) struct SetupOptions {
 }
 
 impl SetupOptions {
-    /// Whether it asks for more than the host's files.
+    /// Whether the options ask for more than writing the host's files.
     pub(super) fn needs_service(&self) -> bool {
         let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;
         let parts =

@@ -34,14 +34,14 @@ const CONFIRM_TIME: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Proposal {
     Uplink,
-    /// For a host that may have calls already.
+    /// Propose no bridge, since the host may already be carrying calls.
     None,
 }
 
 pub(super) struct Bridge {
     name: String,
     pub subnets: Vec<Subnet>,
-    /// `None` if the bridge exists.
+    /// How to create the bridge; `None` if it exists already.
     plan: Option<Plan>,
 }
 
@@ -57,9 +57,9 @@ struct Plan {
 struct Change {
     tool: &'static str,
     files: Vec<(PathBuf, String)>,
-    /// The commands before the files are written, and those after it.
+    /// The commands to run before the files are written, and those to run afterwards.
     apply: [String; 2],
-    /// The commands before the old files are put back, and those after it.
+    /// The commands to run before the old files are restored, and those to run afterwards.
     undo: [String; 2],
 }
 
@@ -164,7 +164,8 @@ impl Plan {
     }
 }
 
-/// The kernel's lists of the tables that nftables does not show, each with the program that does.
+/// The kernel's lists of legacy iptables tables, which nftables does not show, each with the
+/// program that shows them.
 const LEGACY_FIREWALLS: [(&str, &str); 2] = [
     ("/proc/net/ip_tables_names", "iptables-legacy-save"),
     ("/proc/net/ip6_tables_names", "ip6tables-legacy-save"),
@@ -174,7 +175,8 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     let name = &port.ifname;
     ensure!(network.link(BRIDGE).is_none(), "{BRIDGE} exists already, without '{name}'");
     ensure!(network.is_plain(port), "'{name}' is not plain Ethernet, or has a bond or VLANs");
-    // Such rules would shut out new connections, while ping and this session go on.
+    // Refuse rules that name the interface: they would block new connections, while ping and this
+    // session would keep working.
     if let Some(table) = links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
     {
         bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");

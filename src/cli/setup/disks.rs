@@ -12,7 +12,7 @@ use super::machine;
 
 /// The name prefixes of local disks. Others, such as zd0 and rbd0, may be a guest's.
 const LOCAL: [&str; 5] = ["/dev/sd", "/dev/vd", "/dev/xvd", "/dev/nvme", "/dev/md"];
-/// A telephone system and its template need about this much.
+/// The smallest usable disk. A telephone system and its template need about this much.
 const MIN_BYTES: u64 = 1 << 30;
 /// The unit of a size in sysfs, whatever the disk's sectors are.
 const SECTOR_BYTES: u64 = 512;
@@ -24,7 +24,7 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    /// Reads `sdb`, `/dev/sdb`, or a link to it.
+    /// Finds a disk by a name such as `sdb` or `/dev/sdb`, or by a link to it.
     pub(super) fn named(name: &str) -> anyhow::Result<Self> {
         let path = Path::new("/dev").join(name).canonicalize().unwrap_or_default();
         let found = path.metadata().ok().filter(|found| found.file_type().is_block_device());
@@ -41,7 +41,7 @@ impl Disk {
         nodes.filter_map(|path| Self::named(path.to_str()?).ok())
     }
 
-    /// Whether it is a whole, fixed, local disk that nothing uses.
+    /// Whether setup proposes this disk: a whole, fixed, local disk that nothing uses.
     pub(super) fn is_proposed(&self) -> bool {
         self.is_local()
             && self.fact("partition").is_empty()
@@ -71,18 +71,18 @@ impl Disk {
         Ok(())
     }
 
-    /// The UUID of the file system of which it is a part.
+    /// The UUID of the file system on this disk.
     pub(super) fn uuid(&self) -> Option<String> {
         self.tag("UUID")
     }
 
-    /// Whether `setup` has made its file system, on this machine or another.
+    /// Whether `setup` has made the disk's file system, on this machine or another.
     pub(super) fn has_pool(&self) -> bool {
         self.tag("LABEL").is_some_and(|tag| tag == POOL_LABEL)
             && self.tag("TYPE").is_some_and(|tag| tag == "btrfs")
     }
 
-    /// Whether it is a local disk, or a part of one, with a pool that is not mounted.
+    /// Whether this is a local disk, or a partition of one, with a pool that is not mounted.
     pub(super) fn has_idle_pool(&self) -> bool {
         self.is_local() && self.open_alone().is_ok() && self.has_pool()
     }
@@ -91,8 +91,8 @@ impl Disk {
         LOCAL.iter().any(|start| self.path.starts_with(start))
     }
 
-    /// Opens the disk exclusively. The kernel refuses that while the disk or a part of it is
-    /// mounted, swap, or in an array.
+    /// Opens the disk exclusively. The kernel refuses that while the disk or one of its partitions
+    /// is mounted, used as swap, or in an array.
     fn open_alone(&self) -> std::io::Result<File> {
         File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(&self.path)
     }

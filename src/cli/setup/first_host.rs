@@ -26,7 +26,7 @@ use crate::{Failure, Host, secret};
 
 const NETWORK: &str = "VOICE";
 const DATASET: &str = "offsite";
-/// RFC 8314: this port speaks TLS from the first byte.
+/// The mail port that uses TLS from the first byte (RFC 8314).
 const SUBMISSIONS_PORT: u16 = 465;
 
 pub(super) struct Steps<'a> {
@@ -65,7 +65,7 @@ impl Steps<'_> {
         self.attempt(&given.backup, Self::backups)
     }
 
-    /// Runs a step. If it fails with a person's answers, that person is asked again.
+    /// Runs a step. If it fails with answers that the user has typed, the user is asked again.
     fn attempt(
         &mut self,
         option: &Option<String>,
@@ -304,7 +304,7 @@ fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
     })
 }
 
-/// Says why an option has no effect.
+/// Tells the user that an option has no effect, since the cluster keeps its existing setting.
 pub(super) fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
     if option.is_some() {
         println!("the cluster keeps {}; `palisade {command}` changes that", plain(what));

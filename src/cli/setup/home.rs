@@ -1,4 +1,4 @@
-//! Gives a new cluster its home country, and proposes that of the host's time zone.
+//! Sets a new cluster's home country, and proposes the country of the host's time zone.
 
 #![expect(clippy::disallowed_methods, reason = "a shell: it reads the table of time zones")]
 
@@ -14,7 +14,8 @@ use crate::{Failure, Host};
 /// The table of tzdata that names one country for each zone.
 const ZONES: &str = "/usr/share/zoneinfo/zone.tab";
 
-/// Without the option, only a cluster that is being made is asked, and only if there is a proposal.
+/// Sets the home country. Without the option, the user is asked only for a new cluster, and only if
+/// a country can be proposed.
 pub(super) fn take(
     given: &SetupOptions,
     prompter: Prompter,
@@ -44,7 +45,7 @@ pub(super) fn take(
     Ok(())
 }
 
-/// Refuses an answer that is no country with telephone numbers.
+/// Parses a country code, and refuses one that has no telephone numbers.
 pub(super) fn country(answer: &str) -> Result<Country, String> {
     let country = Country::read(&answer.to_ascii_uppercase()).filter(|country| numbering::has_plan(*country));
     country.ok_or_else(|| format!("'{answer}' is no country; use a code such as DE, GB or US"))

@@ -1,4 +1,5 @@
-//! Asks who a new host is, and writes its folder: as the first of a cluster, or by joining one.
+//! Asks for a new host's name, address and cluster, and writes its folder, either as the first host
+//! of a cluster or by joining one.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -33,7 +34,8 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    /// `choose_bridge` gives the bridge of the servers, which is then the device to watch.
+    /// Asks the questions about the new host. `choose_bridge` returns the servers' bridge, which
+    /// then becomes the device to watch.
     pub(super) fn ask(
         Arguments { given, console_port, .. }: &Arguments,
         prompter: Prompter,
@@ -182,7 +184,8 @@ fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
     Ok(moved.with_context(|| format!("write {}", folder.display()))?)
 }
 
-/// Joins into `folder`. A refused name, token or address can be corrected.
+/// Joins a cluster, and writes the host's files into `folder`. The user can correct a refused name,
+/// token or address.
 fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failure> {
     let mut usual = String::new();
     for _ in 0..MAX_TRIES {

@@ -11,7 +11,7 @@ use plumbing::whole_file::{self, Draft};
 
 use crate::Failure;
 
-/// After a plain `su`, root's own path lacks sbin.
+/// The search path for tools. It is fixed, since root's own path lacks sbin after a plain `su`.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const LOCK: &str = "/run/palisade-setup.lock";
 pub(super) const UNITS: &str = "/etc/systemd/system";
@@ -29,7 +29,7 @@ pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {
         .with_context(|| format!("run {program}"))
 }
 
-/// Returns what a tool prints, or fails with its complaint.
+/// Runs a tool and returns its output, or fails with its error message.
 pub(super) fn run(program: &str, words: &[&str]) -> anyhow::Result<String> {
     let Output { status, stdout, stderr } = output(program, words)?;
     ensure!(status.success(), "{program} {}: {}", words.join(" "), String::from_utf8_lossy(&stderr).trim());
@@ -69,7 +69,7 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
 /// Writes a file atomically: after a power cut it is complete, or as before. It keeps its mode.
 pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let write = || {
-        // The dot hides it from tools that read a whole folder.
+        // The leading dot hides the temporary file from tools that read a whole folder.
         let draft = Draft::at(&path.with_file_name(".palisade-new"), path, whole_file::PRIVATE)?;
         let mode = path.metadata().map_or(Permissions::from_mode(0o644), |old| old.permissions());
         draft.file().set_permissions(mode)?;
@@ -78,7 +78,7 @@ pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     write().with_context(|| format!("write {}", path.display()))
 }
 
-/// Keeps a second setup out while the file is open.
+/// Takes the lock that keeps a second setup from running while the returned file is open.
 pub(super) fn lock() -> Result<File, Failure> {
     let file = File::options().append(true).create(true).mode(0o600).open(LOCK);
     let file = file.with_context(|| format!("open {LOCK}"))?;

@@ -1,8 +1,8 @@
-//! Makes btrfs on unused disks, has systemd mount it, and puts the host's pool there.
+//! Creates btrfs on unused disks, has systemd mount it, and puts the host's pool there.
 //!
-//! The unit is written first, with the UUID that the file system is to get. By that a later run
-//! knows the disks as its own, and does not erase them again. After a reinstallation the unit is
-//! gone, and their label tells.
+//! The mount unit is written first, with the UUID that the file system will get. A later run
+//! recognises its own disks by that UUID, and does not erase them again. After a reinstallation the
+//! unit is gone, and the disks' label identifies them.
 
 use std::fs;
 use std::path::Path;
@@ -24,7 +24,8 @@ use crate::print::plain;
 use crate::{Failure, Host, requests};
 
 const MOUNT: &str = "/srv/palisade";
-/// Below the mount, so that without its disk the pool is missing, and does not look empty.
+/// The pool's folder. It is below the mount point, so that without its disk the pool is missing
+/// instead of looking empty.
 const POOL: &str = "/srv/palisade/pool";
 const UNIT: &str = "srv-palisade.mount";
 const HEADER: &str = "# Written by `palisade setup`.\n";
@@ -92,7 +93,7 @@ fn common_uuid(disks: &[Disk]) -> Option<String> {
     disks.first()?.uuid().filter(|first| disks.iter().all(|disk| disk.uuid().as_ref() == Some(first)))
 }
 
-/// Gives a host its first pool. `chosen` is `None` if the question is still open.
+/// Gives a host its first pool. `chosen` is `None` if the disks have not been chosen yet.
 pub(super) fn make(
     chosen: Option<Disks>,
     given: &SetupOptions,
@@ -146,7 +147,8 @@ pub(super) fn make(
     wait_until_listed(host)
 }
 
-/// A host that has only just started may still be down in the log, and then gets no task.
+/// Waits until the cluster sees the host as up. A host that has just started may still be down in
+/// the log, and then gets no task.
 fn wait_until_heard(host: &Host) -> Result<(), Failure> {
     ensure_engine_service_runs(&host.load()?)?;
     let unheard = "the cluster does not hear this host, or it is sensor-only";
@@ -221,7 +223,7 @@ fn own_uuid() -> Option<String> {
     unit.strip_prefix(HEADER)?.lines().find_map(|line| line.strip_prefix(WHAT)).map(str::to_owned)
 }
 
-/// With `nofail` a host boots without its disk, and can report that.
+/// The text of the mount unit. With `nofail` a host boots without its disk, and can report that.
 fn unit(uuid: &str) -> String {
     format!(
         "{HEADER}[Unit]\nDescription=Palisade: the disks of the servers\nBefore=palisade-engines.service\n\n\

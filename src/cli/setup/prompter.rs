@@ -1,4 +1,4 @@
-//! Gets each answer from its option, from a person, or from its default.
+//! Gets each answer from its option, from the user, or from its default.
 
 use std::io::{self, BufRead, IsTerminal, Read};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) const INPUT_ENDED: &str = "the input ended before the last question; 
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Prompter {
-    /// A person answers what has no option.
+    /// The user answers the questions for which no option was given.
     Terminal,
     /// A script for release 0.1.0 answers that release's questions, in their order.
     Piped,
@@ -82,7 +82,8 @@ pub(super) fn ask<T>(
     Err(too_many())
 }
 
-/// Whether a person agrees in time. What was typed ahead proves nothing, and is dropped.
+/// Whether the user confirms in time. Input that was typed ahead is discarded, since it proves
+/// nothing.
 pub(super) fn is_confirmed(question: &str, within: Duration) -> bool {
     let stdin = io::stdin();
     let _ = tcflush(&stdin, QueueSelector::IFlush);

@@ -69,7 +69,8 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
     Ok(())
 }
 
-/// The files and folders in a folder, sorted. Links could form a circle, and pipes never end.
+/// The files and folders in a folder, sorted. Links and pipes are skipped, since links could form a
+/// cycle and pipes never end.
 fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -96,7 +97,8 @@ fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::
             for id in api_types::token_text::find_tokens(text) { report(line, id); }
             last = text.len();
         }
-        // The end of the last line may begin a token, and is too short to hold one.
+        // Keep the end of the last line, which may begin a token but is too short to hold a whole
+        // one.
         bytes.drain(..bytes.len() - last.min(TOKEN_BYTES - 1));
     }
     Ok(())
@@ -108,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_token_is_found_in_every_encoding_and_across_pieces() {
-        // In two parts, so that a scan of the sources finds none.
+        // The token is written in two parts, so that a scan of the sources does not find it.
         let line = concat!("plsd", "_Ab3dEf7h_00000000000000000000000000000000000000000001kSOMR\r\n");
         let wide = |unit: fn(u16) -> [u8; 2]| line.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
         let filler = vec![b' '; CHUNK_BYTES as usize - 100];

@@ -221,7 +221,8 @@ impl User {
         requests::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
     }
 
-    /// Standard output has only the link, for scripts. The user exists even if no mail goes out.
+    /// Prints the password link, alone on standard output for the sake of scripts. The user exists
+    /// even if the mail fails.
     fn print_link(&self, link: &PasswordLink, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
         let email = &self.email;
         let until = or_never(Some(&link.expires_at));

@@ -10,15 +10,15 @@ use log_format::ids::LogIndex;
 use super::search::Search;
 use crate::commands::log::Until;
 
-/// Records of one request: the most that the API gives.
+/// The number of records per request, which is the API's maximum.
 const PAGE: u64 = 200;
 /// The default number of records in a list as text without `--since`.
 const USUAL_LIMIT: u64 = 100;
-/// The most targets, and the most changes, that a row shows.
+/// The maximum number of targets, and of changes, in one row.
 const MAX_SHOWN: usize = 6;
 /// The type of target that a request without an event has.
 const PATH: &str = "path";
-/// Types of target whose names say what they are.
+/// The types of target that are obvious from the target's name.
 const OBVIOUS: [&str; 3] = ["address", PATH, "user"];
 
 #[derive(Args)]
@@ -99,7 +99,7 @@ fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
     if OBVIOUS.contains(&kind.as_str()) { name.clone() } else { format!("{kind} {name}") }
 }
 
-/// Empty values, ids and hashes are left to the format `jsonl`.
+/// Formats a change; `None` for empty values, ids and hashes, which only `jsonl` shows.
 fn change(AuditChange { field, before, after }: &AuditChange) -> Option<String> {
     match [before, after].map(|value| value.as_deref().filter(|value| !value.is_empty())) {
         _ if matches!(field.as_str(), "block" | "user" | "session" | "key" | "file") => None,

@@ -32,10 +32,10 @@ pub(super) enum Line<'a> {
         port: Option<u16>,
         #[serde(skip_serializing_if = "Option::is_none")]
         prefix_length: Option<u8>,
-        /// The one system at which the block holds.
+        /// The telephone system to which the block is limited, if any.
         #[serde(skip_serializing_if = "Option::is_none")]
         system: Option<IpAddr>,
-        /// The phones that a block around phones lets through.
+        /// The registered phones at the blocked address that the block still lets through.
         #[serde(skip_serializing_if = "Option::is_none")]
         spared: Option<Vec<SocketAddr>>,
     },

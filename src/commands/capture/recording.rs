@@ -15,10 +15,11 @@ use sensors::{Frame, PcapFile};
 /// First bytes of a gzip file (RFC 1952, 2.3.1).
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// An open recording.
+/// An open capture file.
 pub(super) struct Recording {
     file: PcapFile,
-    /// Unpacks into a pipe from which the capture is read, so that no unpacked copy is needed.
+    /// The thread that decompresses the file into the pipe from which the capture is read, so that
+    /// no uncompressed copy is needed.
     unpacker: Option<JoinHandle<io::Result<u64>>>,
 }
 
@@ -47,8 +48,8 @@ impl Recording {
     }
 }
 
-/// The file, if it is compressed. Pipes are not tested: the bytes read for the test would be
-/// missing.
+/// Opens the file if it is compressed. Pipes are not tested, since the test would consume their
+/// first bytes.
 fn open_packed(path: &Path) -> Option<File> {
     let mut file = File::open(path).ok().filter(|file| file.metadata().is_ok_and(|file| file.is_file()))?;
     let mut start = [0; GZIP.len()];

@@ -1,4 +1,5 @@
-//! The names that completion asks a host for: which argument takes which, and where they are.
+//! The names that completion fetches from a host: which argument takes which kind of name, and
+//! where the API lists them.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
 
@@ -39,7 +40,8 @@ pub(super) enum Kind {
     Sites,
 }
 
-/// What an argument of the command at `path` names, by its id and by the name of its value.
+/// The kind of object that an argument of the command at `path` names, judged by the argument's id
+/// and the name of its value.
 pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
     let (group, verb) = path.rsplit_once(' ').unwrap_or((path, ""));
     Some(match (group, id, value) {
@@ -68,14 +70,14 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
     })
 }
 
-/// The names according to the host that the typed words name; none if it does not answer in time.
+/// Fetches the names from the host that the typed words select; none if it does not answer in time.
 pub(super) fn fetch(kind: Kind, words: &[OsString]) -> Vec<String> {
     let Some(host) = host(words) else { return Vec::new() };
     let (sender, answer) = mpsc::sync_channel(1);
     // The thread ends with the process, also while it looks up the host's address.
     std::thread::spawn(move || sender.send(list(kind, &host).unwrap_or_default()));
     let mut names = answer.recv_timeout(TIMEOUT).unwrap_or_default();
-    // A shell puts a proposal on its command line without quotes.
+    // Keep only safe names, since a shell inserts a proposal into its command line without quotes.
     names.retain(|name| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)));
     names
 }

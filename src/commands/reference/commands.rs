@@ -6,7 +6,7 @@ use cli::host;
 use super::check_page;
 use crate::commands::{help, program};
 
-/// How the rows begin that nearly every command has. The introduction explains them once.
+/// The beginnings of the rows that nearly every command has. The introduction explains them once.
 const USUAL_ROWS: [&str; 2] = [
     "| `--format <FORMAT>` | Output format: `text`, `json`, `jsonl` [default: `text`]",
     "| `--config <FILE>` | Configuration file of a host that runs on this machine",

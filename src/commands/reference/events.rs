@@ -18,7 +18,7 @@ fn the_row_of_an_event_has_its_fields() {
         if path.extension().unwrap() != "txt" { continue; }
         let row = page.lines().find(|line| line.starts_with(&format!("| `{}` ", kind.name()))).unwrap();
         let text = fs::read_to_string(&path).unwrap();
-        // Text from outside stands between quotes, and has none itself.
+        // Untrusted text is always between quotes, and contains none itself.
         let words = text.split('"').step_by(2).flat_map(str::split_whitespace);
         for field in words.filter_map(|word| word.split_once('=')).map(|(field, _)| field) {
             assert!(

@@ -35,7 +35,8 @@ impl Output {
         matches!(self, Self::StandardError) && io::stderr().is_terminal()
     }
 
-    /// Opens the file under its name again. Each line goes whole to the old file or to the new one.
+    /// Reopens the log file by its name. Each line goes entirely to either the old file or the new
+    /// one.
     pub(super) fn reopen(&self) {
         let Self::File { path, file } = self else { return };
         match append(path) {
@@ -57,7 +58,7 @@ impl<'a> MakeWriter<'a> for Output {
     }
 }
 
-/// Takes one record, which the formatter writes in one piece.
+/// A writer for one log record, which the formatter writes in one piece.
 pub(super) struct Record<'a> {
     output: &'a Output,
     level: Level,

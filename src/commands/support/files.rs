@@ -1,6 +1,7 @@
 //! The texts that make OpenSSH admit one key to one account, and nothing else.
 
-/// Types of public keys (sshd(8)). Certificates and lines with options are none.
+/// The accepted types of public keys (sshd(8)). Certificates and lines with options are not
+/// accepted.
 const KEY_TYPES: [&str; 7] = [
     "ssh-ed25519",
     "ssh-rsa",
@@ -10,7 +11,7 @@ const KEY_TYPES: [&str; 7] = [
     "sk-ssh-ed25519@openssh.com",
     "sk-ecdsa-sha2-nistp256@openssh.com",
 ];
-/// Length of an account's name (useradd(8)).
+/// The maximum length of an account's name (useradd(8)).
 const LONGEST_NAME: usize = 32;
 
 /// The one public key in a file's text, without its comment. The text may be a private key, so
@@ -42,7 +43,7 @@ pub(super) fn account(name: &str) -> Result<String, String> {
     }
 }
 
-/// The system's own sshd_config is not read. Its host keys are used.
+/// The configuration for OpenSSH. It uses the system's host keys, but not the system's sshd_config.
 pub(super) fn sshd_config(folder: &str, port: u16, account: &str) -> String {
     format!(
         "Port {port}\nPidFile {folder}/sshd.pid\nLogLevel VERBOSE\n\
@@ -52,8 +53,8 @@ pub(super) fn sshd_config(folder: &str, port: u16, account: &str) -> String {
     )
 }
 
-/// The system's rules would move a session out of the unit, and so beyond its end. These record
-/// each sign-in, and refuse it if that fails.
+/// The PAM rules, which record each sign-in and refuse it if that fails. The system's rules would
+/// move a session out of the unit, so that it would outlive the unit.
 pub(super) fn pam(folder: &str) -> String {
     format!(
         "auth required pam_deny.so\naccount required pam_unix.so\n\

@@ -1,4 +1,5 @@
-//! What an old machine says about itself in `scripts/facts.sh` and `scripts/state.sh`.
+//! Parses what `scripts/facts.sh` and `scripts/state.sh` report about an old machine, the source of
+//! a migration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,7 +12,8 @@ use super::units::Units;
 /// The other ports on which FreePBX and FreeSWITCH listen by default.
 const FURTHER_SIP_PORTS: [u16; 2] = [5160, 5080];
 const TLS_PORT: u16 = 5061;
-/// Lower ports belong to other services, such as DNS and NTP.
+/// The lowest port that is probed for SIP. Lower ports belong to other services, such as DNS and
+/// NTP.
 const FIRST_PORT_TO_TRY: u16 = 1024;
 const MAX_PORTS_TO_TRY: usize = 64;
 /// The name prefixes of devices that a container has too, or that only the system uses.
@@ -36,10 +38,10 @@ pub(super) struct Facts {
     pub(super) addresses: Vec<(String, IpAddr)>,
     /// The interface and the gateway of the default route.
     pub(super) default_route: Option<(String, Option<IpAddr>)>,
-    /// The address and the MAC address of that interface.
+    /// The address and the MAC address of the default route's interface.
     pub(super) address: Option<IpAddr>,
     pub(super) mac: Option<Mac>,
-    /// The devices that its programs use, and that a container lacks.
+    /// The devices that the machine's programs use, and that a container lacks.
     pub(super) devices: BTreeSet<String>,
     pub(super) units: Units,
     pub(super) state: State,
@@ -48,7 +50,7 @@ pub(super) struct Facts {
     socket_holders: BTreeMap<u64, Vec<u32>>,
 }
 
-/// What changes when a machine's services stop.
+/// The part of a machine's state that changes when its services stop.
 #[derive(Debug, Default)]
 pub(super) struct State {
     /// The uppermost mount on each folder.
@@ -70,7 +72,7 @@ struct Socket {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sip {
     Plain(u16),
-    /// A host's health check cannot speak TLS.
+    /// A port for SIP over TLS, which a host's health check cannot speak.
     Tls(u16),
 }
 
@@ -130,7 +132,7 @@ impl Facts {
         }
     }
 
-    /// `folder` is as in `/proc/12/fd`.
+    /// Records one open file of a process. `folder` has the form `/proc/12/fd`.
     fn read_open_file(&mut self, folder: &str, target: &str) -> Option<()> {
         let process = folder.split('/').nth(2)?.parse().ok()?;
         if let Some(inode) = target.strip_prefix("socket:[") {
@@ -148,7 +150,7 @@ impl Facts {
         Some(())
     }
 
-    /// The interface that has an address.
+    /// The name of the interface that has `address`.
     pub(super) fn nic_with(&self, address: IpAddr) -> Option<&str> {
         self.addresses.iter().find(|(_, held)| *held == address).map(|(nic, _)| nic.as_str())
     }
@@ -173,7 +175,8 @@ impl Facts {
 }
 
 impl Socket {
-    /// `local` is the address and the port in hexadecimal. `None` also for a loopback address.
+    /// Parses a row of the kernel's socket table, in which `local` is the address and the port in
+    /// hexadecimal. Returns `None` for an invalid row or a loopback address.
     fn parse(table: &str, local: &str, inode: &str) -> Option<Self> {
         let (address, port) = local.split_once(':')?;
         let is_ipv4 = address.len() == 8 || address.starts_with("0000000000000000FFFF0000");
@@ -204,7 +207,8 @@ impl State {
 }
 
 impl Sip {
-    /// `answering` are the ports on which the machine has answered its own request.
+    /// Finds the machine's SIP port. `answering` lists the ports on which it has answered a request
+    /// that it sent to itself.
     pub(super) fn of(state: &State, answering: &[u16]) -> Option<Self> {
         let ports = [DEFAULT_SIP_PORT].into_iter().chain(answering.iter().copied().min());
         let plain = ports.chain(FURTHER_SIP_PORTS).find(|port| state.listens_on(*port));
@@ -217,7 +221,7 @@ impl Sip {
         }
     }
 
-    /// The health check for a server that serves as this machine does.
+    /// The health check for a server that serves SIP on the same port as this machine.
     pub(super) fn check(self) -> String {
         match self {
             Self::Plain(port) => format!("sip:{port}"),

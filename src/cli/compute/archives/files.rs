@@ -1,4 +1,5 @@
-//! Which files of an old machine are listed, what the list shows, and what a pass makes of it.
+//! Lists the files of an old machine, and works out what a pass of the migration must send and
+//! remove.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,8 @@ use super::mounts::{MountHandling, KERNEL_FOLDERS, Mount, is_within};
 use super::record::{INTERFACES_FILE, RECORD_FILE, Record};
 use super::script::{self, quoted};
 
-/// A container has the ids below this one. The engine service gives other files to `nobody`.
+/// A container has only the user and group ids below this number. The engine service gives files
+/// with higher ids to `nobody`.
 const IDS: u32 = 65_536;
 const NOBODY: u32 = 65_534;
 const SET_USER_ID: u32 = 0o4000;
@@ -91,8 +93,8 @@ impl Selection {
         Record { excluded: self.excluded.clone(), mounts: disks.map(|mount| mount.folder.clone()).collect() }
     }
 
-    /// Prints the machine's time, a record for each path, an empty record, and the machine's state.
-    /// `find` enters every file system and subvolume, except where it is told not to.
+    /// The script that prints the machine's time, a record for each path, an empty record, and the
+    /// machine's state. `find` enters every file system and subvolume that is not excluded.
     pub(super) fn script(&self) -> String {
         let any_of = |paths: &mut dyn Iterator<Item = &String>| {
             String::from_iter(paths.map(|path| format!(" -o -path {}", quoted(&literal_pattern(path)))))
@@ -127,7 +129,7 @@ impl Selection {
     }
 }
 
-/// The pattern of `find -path` that fits exactly this path.
+/// The pattern for `find -path` that matches exactly this path.
 fn literal_pattern(path: &str) -> String {
     let mut pattern = ".".to_owned();
     for character in path.chars() {
@@ -147,7 +149,8 @@ struct OpenFolder<'a> {
 }
 
 impl Files {
-    /// Reads the output of [`Selection::script`]. The error is the start of what cannot be read.
+    /// Parses the output of [`Selection::script`]. The error quotes the start of the part that
+    /// cannot be parsed.
     pub(super) fn parse(bytes: &[u8], selection: &Selection, denied: Vec<String>) -> Result<Self, String> {
         let start = |record: &[u8]| format!("{:.80}", String::from_utf8_lossy(record));
         let end = bytes.iter().rposition(|byte| *byte == 0).ok_or_else(|| start(bytes))?;
@@ -262,7 +265,8 @@ impl Files {
         let has_copies = |folder: &&str| below(&copy, relative(folder)).next().is_some();
         kept.extend(selection.named_mounts.keys().map(String::as_str).filter(has_copies));
         for folder in earlier.iter().chain(selection.mounts.keys()).filter(is_gone) {
-            // Files in memory have ended with their mount, so the server's copy is the last one.
+            // Files of an in-memory file system vanished with its mount, so the server has the only
+            // copy.
             let is_in_memory = selection.mounts.get(folder).is_some_and(Mount::is_in_memory);
             if has_copies(&folder.as_str()) && !selection.is_excluded(folder) {
                 kept.push(folder);
@@ -282,7 +286,8 @@ impl Files {
                     .extend(names.iter().flat_map(|name| folders_of(name).chain([&name[..]])).map(Vec::from));
             }
         }
-        // The added files imply these folders, which must not lose their owner and mode by that.
+        // Send these folders too. The added files would otherwise create them with the wrong owner
+        // and mode.
         pass.sent.extend([b"etc".to_vec(), b"etc/palisade".to_vec()]);
         pass.sent.retain(|path| self.listing.files.contains_key(path));
         let counted = pass.removed.iter().map(|path| (full_path(path), machines_files_at(&copy, path)));
@@ -291,7 +296,7 @@ impl Files {
     }
 }
 
-/// Takes a path out of both lists. The folders above it stay in the copy, also if the machine lacks
+/// Removes a path from both lists. The folders above it stay in the copy, even if the machine lacks
 /// them.
 fn set_apart(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
     if copy.files.contains_key(path) {

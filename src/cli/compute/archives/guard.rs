@@ -19,17 +19,18 @@ use super::facts::Facts;
 use super::old_machine::OldMachine;
 use super::{placement, script};
 
-/// A machine that has left the network returns if it has not seen its server within this time.
+/// A machine that has left the network rejoins it if it has not seen its server within this time.
 pub(super) const START_TIME: Duration = Duration::from_secs(45);
 /// Replaces [`START_TIME`] for a machine whose ARP requests get no answer. Every trial of a server
 /// has ended by then.
 pub(super) const BLIND_TIME: Duration = Duration::from_secs(300);
 const BEAT_INTERVAL: Duration = Duration::from_millis(50);
-/// The guard gives up after about as long without a heartbeat.
+/// How long the guard may be silent. The guard itself gives up after about as long without a
+/// heartbeat.
 const MAX_SILENCE: Duration = Duration::from_secs(20);
 /// A guard that was told to leave the network has done so once it is silent for this long.
 const SILENCE_OF_ABSENCE: Duration = Duration::from_millis(600);
-/// How long a guard may take to follow an order.
+/// How long the guard may take to carry out a command.
 const ORDER_TIME: Duration = Duration::from_secs(60);
 const MAX_STATE_BYTES: u64 = 64;
 
@@ -48,7 +49,8 @@ struct GuardStatus {
     at: Instant,
 }
 
-/// What a server and the guard of its machine both know, also in a later command.
+/// The secrets that a server shares with the guard on its old machine. A later command can derive
+/// them again.
 pub(super) struct Secrets {
     /// An address of the reserved range 240.0.0.0/8, which no machine has.
     signal_address: IpAddr,
@@ -102,7 +104,7 @@ fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String
 }
 
 impl Guard {
-    /// Begins to stop these waves of units.
+    /// Starts the guard, which stops the systemd units in `waves`, one group after another.
     pub(super) fn start(
         old: &OldMachine,
         facts: &Facts,
@@ -134,7 +136,7 @@ impl Guard {
         status.state.clone()
     }
 
-    /// Gives an order, and returns the state that follows `state`.
+    /// Sends the guard a command, and returns the state that follows `state`.
     fn order(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
         let began = Instant::now();
         _ = self.commands.send(order);
@@ -149,8 +151,8 @@ impl Guard {
         }
     }
 
-    /// Has the machine leave the network. From then on, losing this connection does not bring it
-    /// back. Returns whether it can still be reached, as through a second interface.
+    /// Tells the machine to leave the network. From then on, losing this connection does not bring
+    /// it back. Returns whether it can still be reached, for example through a second interface.
     pub(super) fn hand_over(&self) -> Result<bool, String> {
         let mut state = self.order("leave", "stopped", MAX_SILENCE);
         if state == "leaving" {

@@ -9,18 +9,18 @@ pub(super) struct Mount {
     /// The type of its file system.
     pub(super) kind: String,
     pub(super) source: String,
-    /// The number of its device, and the folder of that device which it shows.
+    /// The mount's device number, and the folder of that device that is mounted.
     pub(super) identity: String,
     /// Whether its file system reports no blocks for data.
     pub(super) has_no_blocks: bool,
 }
 
-/// What a move does with a mount.
+/// What a migration does with a mount.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum MountHandling {
     Copied,
     Kernel,
-    /// It is left out for this reason, which the survey shows.
+    /// The mount is left out for this reason, which the survey shows.
     Named(String),
 }
 
@@ -46,7 +46,8 @@ impl Mount {
         if folder == "/" {
             MountHandling::Copied
         } else if let Some(top) = KERNEL_FOLDERS.iter().find(|top| is_within(folder, top)) {
-            // The source of a disk or a share is a path, and that of the kernel's own a word.
+            // The source of a disk or a network share is a path; that of a kernel file system is a
+            // plain word.
             if source.contains('/') {
                 MountHandling::Named(format!("{source} is mounted below {top}, which every boot fills afresh"))
             } else {
@@ -67,13 +68,13 @@ impl Mount {
         self.source.starts_with("//") || first_part.contains(':')
     }
 
-    /// Whether its files end with the mount.
+    /// Whether the files exist only in memory, and so vanish with the mount.
     pub(super) fn is_in_memory(&self) -> bool {
         self.kind == "tmpfs"
     }
 }
 
-/// Whether a path is a folder or lies below it.
+/// Whether `path` is `folder` itself or lies below it.
 pub(super) fn is_within(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }

@@ -1,4 +1,4 @@
-//! Runs scripts on the machine from which a server moves in, through `ssh`. All that it prints is
+//! Runs scripts over `ssh` on the old machine, the source of a migration. All of its output is
 //! untrusted.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it runs ssh")]
@@ -20,7 +20,8 @@ use super::script::{self, quoted};
 use crate::Failure;
 use crate::print::plain;
 
-/// The most bytes that are read of a command's errors, and of any output but files and their list.
+/// The maximum number of bytes that are read of a command's standard error, and of any output other
+/// than files and their list.
 const MAX_TEXT_BYTES: u64 = 32 << 20;
 /// A connection counts as lost when nothing has come for this long. `ssh` itself would wait hours.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
@@ -28,12 +29,12 @@ const MAX_PAUSE: Duration = Duration::from_secs(120);
 const MAX_PAUSE_OF_POLL: Duration = Duration::from_secs(4);
 /// How long the errors of a script that has ended are waited for.
 const ERRORS_WAIT: Duration = Duration::from_secs(5);
-/// The rate of the connection is measured with at most this much.
+/// The maximum number of bytes that are transferred to measure the connection's rate.
 const SAMPLE_BYTES: u64 = 8 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
-/// The most errors of `tar` or `find` that are shown.
+/// The maximum number of errors from `tar` or `find` that are shown.
 const MAX_FAULTS: usize = 10;
-/// What `tar` and `find` say about files that change while a machine serves.
+/// The harmless messages of `tar` and `find` about files that change while the machine runs.
 const HARMLESS: [&str; 5] = [
     "No such file or directory",
     "changed as we read it",
@@ -55,7 +56,7 @@ struct ScriptExit {
     errors: String,
 }
 
-/// The output of a script, whose reading fails after a pause.
+/// The output of a script. Reading it fails if nothing arrives for too long.
 struct Output {
     pipe: ChildStdout,
     max_pause: Duration,
@@ -96,7 +97,7 @@ impl OldMachine {
         })
     }
 
-    /// Gives a script its input, and has `read` take its output.
+    /// Runs a script with this input, and passes its output to `read`.
     fn run(
         &self,
         script: &str,
@@ -157,7 +158,7 @@ impl OldMachine {
         self.text(&script, MAX_PAUSE_OF_POLL).ok().map(|text| Facts::parse(&text).state)
     }
 
-    /// Gives the guard an order over a new connection.
+    /// Sends a command to the guard script over a new connection.
     pub(super) fn order(&self, order: &str) -> Result<(), Failure> {
         let script = format!("touch {}/{}", script::GUARD_FOLDER, quoted(order));
         self.text(&script, MAX_PAUSE).map(drop).map_err(|error| self.cannot("reach", &error))
@@ -178,7 +179,8 @@ impl OldMachine {
         rate
     }
 
-    /// `on_begin` is called once the machine has read its clock for the list.
+    /// Lists the machine's files. `on_begin` is called once the machine has read its clock for the
+    /// list.
     pub(super) fn list(&self, selection: &Selection, on_begin: impl FnOnce()) -> Result<Files, Failure> {
         let failed = |error: io::Error| self.cannot("list the files of", &error);
         let mut bytes = Vec::new();
@@ -195,8 +197,8 @@ impl OldMachine {
         })
     }
 
-    /// Writes a tar archive of these paths. It fails after the archive's end if a file is missing
-    /// in it that could not be read.
+    /// Writes a tar archive of these paths. If a file could not be read, this fails after the
+    /// archive is complete.
     pub(super) fn pack(&self, paths: &BTreeSet<Vec<u8>>, out: &mut dyn Write) -> io::Result<()> {
         let mut names = Vec::new();
         for path in paths {

@@ -29,13 +29,13 @@ use crate::{Failure, Host, block_on, checked};
 
 /// A server gets the memory of its old machine, rounded up to a multiple of this.
 const MEMORY_STEP: u64 = 256 << 20;
-/// The most memory that is taken over from the old machine. A container may show all memory of its
-/// host.
+/// The maximum memory that a server inherits from its old machine, since a container may report all
+/// the memory of its host.
 const MOST_MEMORY: u64 = 4 << 30;
-/// About what a tar archive adds to each entry.
+/// The approximate overhead of each entry in a tar archive.
 const ENTRY_BYTES: u64 = 1_800;
 
-/// An old machine, as one command has found it.
+/// An old machine, with the facts that this command has read from it.
 pub(super) struct Source<'a> {
     pub(super) old: &'a OldMachine,
     pub(super) facts: Facts,
@@ -51,7 +51,7 @@ impl<'a> Source<'a> {
         Ok(Self { old, facts, selection, earlier_mounts: record.mounts })
     }
 
-    /// The machine as it is now, with the mounts that this command has found before.
+    /// Reads the machine's facts again, and keeps the mounts that this command has found before.
     pub(super) fn ask_again(&self) -> Result<Self, Failure> {
         let mut record = self.selection.record();
         record.mounts.extend(self.earlier_mounts.iter().cloned());
@@ -84,7 +84,7 @@ impl<'a> Source<'a> {
     }
 
     /// Makes the server's files equal to the machine's. Returns the answer and a summary.
-    pub(super) fn bring(
+    pub(super) fn copy_files(
         &self,
         host: &Host,
         name: &str,
@@ -128,7 +128,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Prints the survey, and then copies everything. `None` after a dry run.
+/// Runs the first pass: prints the survey, and then copies everything. Returns `None` after a dry
+/// run.
 pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Option<FirstPass>, Failure> {
     let record = Record { excluded: arguments.exclude.iter().cloned().collect(), ..Record::default() };
     let source = Source::ask(old, record)?;
@@ -232,7 +233,8 @@ fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
         .map_err(|start| anyhow!("the server's list of files has '{}'", plain(&start)).into())
 }
 
-/// A server that has come from an archive has no record.
+/// Reads what earlier passes have recorded in the server. A server that was imported from an
+/// archive has no such record.
 fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
     let url = format!("{}/files?path={}", resource_path("vps", name), escaped(RECORD_FILE));
     let mut json = Vec::new();
@@ -245,7 +247,8 @@ fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
         .map_err(|why| anyhow!("read {RECORD_FILE} of {}: {}", plain(name), plain(&why)).into())
 }
 
-/// Prints the survey, and then brings the changes while the machine serves. `None` after a dry run.
+/// Runs a later pass: prints the survey, and then copies the changes while the machine keeps
+/// running. Returns `None` after a dry run.
 pub(super) fn update_over_ssh<'a>(
     arguments: &Import,
     server: &Server,
@@ -274,13 +277,14 @@ pub(super) fn update_over_ssh<'a>(
     if arguments.dry_run {
         return Ok(None);
     }
-    let (moved, summary) = source.bring(host, &server.name, changes)?;
+    let (moved, summary) = source.copy_files(host, &server.name, changes)?;
     println!("{summary}");
     print_changes(&moved);
     Ok(Some(source))
 }
 
-/// Starts the server after a pass without `--switch-off`, unless the machine is in its way.
+/// Starts the server after a pass without `--switch-off`, unless the old machine still answers or
+/// holds the server's address.
 pub(super) fn start_if_alone(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
     let name = plain(&server.name);
     let old = source.old.name();

@@ -71,7 +71,8 @@ pub(super) fn refusals(
 pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>, Failure> {
     let (_, no_body) = mpsc::channel(1);
     let answer = block_on(host.client()?.upload("POST", &format!("{url}&dry_run=true"), no_body))?;
-    // During an upgrade the leader may not know the question. It still judges the import itself.
+    // During an upgrade the leader may not support this check yet. It still validates the import
+    // itself.
     if answer.body.get("code").is_some_and(|code| code == "older_host") {
         return Ok(None);
     }
@@ -131,7 +132,7 @@ pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
     get(host, &format!("{}?usage=false", resource_path("vps", name)))
 }
 
-/// The primary address is the first.
+/// A server's addresses, with the primary one first.
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
     let all = server.nics.iter().flat_map(|nic| &nic.addresses);
     all.filter_map(|held| held.address.split('/').next()?.parse().ok()).collect()

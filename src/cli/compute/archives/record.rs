@@ -1,4 +1,5 @@
-//! What a pass leaves in its server for the later ones. It is untrusted, like all of a guest.
+//! The record that a pass of a migration leaves in its server for later passes. It is untrusted,
+//! like all data of a guest.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -7,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// The files that a pass adds to those of the old machine.
 pub(super) const RECORD_FILE: &str = "/etc/palisade/moved-in.json";
-/// The engine service takes the names of the server's interfaces from this one.
+/// The file from which the engine service reads the names of the server's interfaces.
 pub(super) const INTERFACES_FILE: &str = "/etc/palisade/interfaces";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +28,7 @@ impl Record {
         Ok(Self { excluded: checked(&record.excluded)?, mounts: checked(&record.mounts)? })
     }
 
-    /// Writes the first entries of a tar archive, without an end.
+    /// Writes the record's files as the first entries of a tar archive, without the end marker.
     pub(super) fn write(&self, interfaces: &str, out: &mut dyn Write) -> io::Result<()> {
         let json = serde_json::to_string_pretty(self)? + "\n";
         let mut archive = tar::Builder::new(Vec::new());

@@ -7,7 +7,7 @@ pub(super) const NEIGHBOURS: &str = include_str!("scripts/neighbours.sh");
 pub(super) const RELAY: &str = include_str!("scripts/relay.sh");
 pub(super) const GUARD: &str = include_str!("scripts/guard.sh");
 pub(super) const BELL: &str = include_str!("scripts/bell.sh");
-/// Where the guard has its state and takes its orders.
+/// The folder on the old machine in which the guard script keeps its state and receives commands.
 pub(super) const GUARD_FOLDER: &str = "/run/palisade-move";
 
 /// Quotes a text as one word for a shell.

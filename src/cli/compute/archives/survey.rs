@@ -15,11 +15,11 @@ use super::units::StopOrder;
 use crate::print::{counted, plain};
 use crate::{Failure, output};
 
-/// An older systemd hangs on a host that has only cgroup v2.
+/// The oldest usable version of systemd. Older ones hang on a host that has only cgroup v2.
 const FIRST_SYSTEMD: u32 = 232;
 /// The time that a host needs to write one entry, besides its data.
 const SECONDS_FOR_ENTRY: f64 = 0.000_15;
-/// The most parts that are printed, and the most paths in one sentence.
+/// The maximum number of file systems that are printed, and of paths in one sentence.
 const MAX_PARTS: usize = 20;
 const MAX_NAMES: usize = 10;
 const TAKE_A_VM: &str = "keep the machine a VM, with `palisade server add NAME --engine qemu --image DISK`";
@@ -28,16 +28,17 @@ const NEED_A_KERNEL: [&str; 6] = ["docker", "containerd", "libvirtd", "nfs-serve
 /// Services that hand a machine's work to its peer when they stop.
 const CLUSTER_MANAGERS: [&str; 4] = ["pacemaker", "heartbeat", "keepalived", "drbd-reactor"];
 
-/// The survey is printed as text, or as the member `survey` of the command's JSON.
+/// The report before a pass. It is printed as text, or as the member `survey` of the command's
+/// JSON.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Survey {
     machine: String,
     system: Option<String>,
     sip_port: Option<u16>,
-    /// The files that the pass brings.
+    /// The number of files that the pass copies.
     files: u64,
     bytes: u64,
-    /// How long that takes at the measured rate of the connection.
+    /// The estimated duration of the pass, at the measured rate of the connection.
     seconds: Option<u64>,
     /// Whether the server has the other files already.
     only_changes: bool,
@@ -53,7 +54,8 @@ pub(super) struct Survey {
 }
 
 impl Survey {
-    /// `has_cgroup_v1`: whether the host has that; `None` if this is unknown.
+    /// Starts a survey from the machine's facts. `has_cgroup_v1` says whether the host has cgroup
+    /// v1, or is `None` if that is unknown.
     pub(super) fn of(machine: String, facts: &Facts, has_cgroup_v1: Option<bool>) -> Self {
         let mut survey = Self { machine, system: facts.system.clone(), ..Self::default() };
         survey.sip_port = facts.sip.map(Sip::port);
@@ -101,7 +103,7 @@ impl Survey {
         }
     }
 
-    /// Names the addresses that the server does not have.
+    /// Adds the machine's addresses that the server does not have.
     pub(super) fn add_addresses(&mut self, facts: &Facts, of_server: &[IpAddr]) {
         let lost = facts.addresses.iter().filter(|(_, address)| !of_server.contains(address));
         let lost = Vec::from_iter(lost.map(|(nic, address)| format!("{address} on {nic}")));
@@ -111,7 +113,8 @@ impl Survey {
         }
     }
 
-    /// `is_due`: this command is to switch the machine off, so each obstacle is a refusal.
+    /// Adds what the switch would stop, and its obstacles. With `is_due`, this command switches the
+    /// machine off, so each obstacle is a refusal.
     pub(super) fn add_switch(&mut self, facts: &Facts, order: &StopOrder, is_due: bool) {
         self.stopped_units = order.waves.concat();
         let scopes = facts.units.scopes();
@@ -153,14 +156,15 @@ impl Survey {
             let paths = some_of(&files.foreign);
             self.warnings.push(format!("an owner or a group above 65535 becomes nobody: {paths}"));
         }
-        // A list without a system would have a pass remove all files of the server.
+        // Refuse a list that lacks the operating system, since the pass would remove all files of
+        // the server.
         for needed in ["/etc/passwd"].into_iter().chain(facts.init.as_deref()).filter(|path| !files.has(path))
         {
             self.refusals.push(format!("{needed} would not come, so the files are no whole system"));
         }
     }
 
-    /// `rate` is in bytes a second.
+    /// Adds the size and the duration of the pass. `rate` is in bytes a second.
     pub(super) fn add_changes(&mut self, changes: &Changes, bytes: u64, rate: Option<f64>) {
         self.files = changes.pass.files;
         self.bytes = bytes;

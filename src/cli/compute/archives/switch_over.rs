@@ -1,5 +1,6 @@
-//! `--switch-off`: the last pass, the trial of the server, and then either the end of the old
-//! machine or its return. docs/internals/transfers.md says what each interruption leaves.
+//! `--switch-off`: makes the last pass, starts the server on trial, and then either powers the old
+//! machine off or returns it to service. docs/internals/transfers.md says what state each
+//! interruption leaves.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits, and takes signals")]
 
@@ -28,16 +29,18 @@ use crate::{Failure, Host, output};
 
 /// The label of the snapshot that gets a restore test before the switch, and is then removed.
 const TEST_LABEL: &str = "before-switch";
-/// A server gets this long for its first answer, and three times what its restore test took.
+/// The base time that a server gets for its first answer. Three times the duration of its restore
+/// test is added.
 const LEAST_BOOT_TIME: Duration = Duration::from_secs(30);
 const MOST_BOOT_TIME: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// An old machine notices within this time that its server is there. It then returns sooner.
+/// An old machine notices within this time that its server is on the network. After that, it
+/// returns to service sooner if the trial fails.
 const DETECTION_TIME: Duration = Duration::from_secs(3);
 /// The grace period for stopping a server after a failed trial. It is short, since what the server
 /// has written is of no use, and the phones are waiting.
 const GRACE_SECONDS: u32 = 5;
-/// How long an old machine may take to serve again, or to fall silent, once it knows.
+/// How long an old machine may take to resume service or to go silent, once it has been told to.
 const MAX_MACHINE_TIME: Duration = Duration::from_secs(60);
 /// The exit code of a program that Ctrl-C has ended.
 const INTERRUPTED: i32 = 130;
@@ -54,7 +57,8 @@ struct Switch<'a> {
 pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
     let host = &arguments.host;
     let boot_limit = test_copy(host, server, source)?;
-    // This pass leaves little for the one during which the phones are silent.
+    // Make one more pass first, so that little is left for the last one, during which the phones
+    // have no service.
     let source = source.ask_again()?;
     let switch = Switch { host, server, source };
     switch.bring_changes(None)?;
@@ -75,14 +79,14 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
     }
 }
 
-/// Finishes a switch whose command has ended while the server was being tried. It stops nothing,
-/// since the server may have been serving for long.
+/// Finishes a switch whose command was interrupted during the server's trial. It stops nothing,
+/// since the server may have been in service for a long time.
 pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> Result<(), Failure> {
     let host = &arguments.host;
     let name = plain(&server.name);
     let advice = format!("run `palisade server stop {name}`, after which a waiting old machine serves again");
     let boot_limit = is_checked(server).then_some(MOST_BOOT_TIME);
-    judge(host, server, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
+    await_trial_verdict(host, server, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
     let is_told =
         placement::addresses_of(server).into_iter().any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
     if !is_told && old.order("off").is_err() {
@@ -164,7 +168,8 @@ impl Switch<'_> {
         ));
     }
 
-    /// `closed_port`: the port on which nothing may listen any more.
+    /// Makes a pass with the machine's changes. `closed_port` is a port on which nothing may listen
+    /// any more.
     fn bring_changes(&self, closed_port: Option<u16>) -> Result<(), Failure> {
         let (files, changes) = self.source.compare(self.host, &self.server.name)?;
         let old = self.old();
@@ -182,12 +187,13 @@ impl Switch<'_> {
         if !changes.lost_mounts.is_empty() {
             return Err(anyhow!(Vec::from_iter(lost).join(". ")).into());
         }
-        let (_, summary) = self.source.bring(self.host, &self.server.name, changes)?;
+        let (_, summary) = self.source.copy_files(self.host, &self.server.name, changes)?;
         say(&summary);
         Ok(())
     }
 
-    /// Stops the machine's services and brings the last changes. After an error they start again.
+    /// Stops the machine's services and copies the last changes. After an error, the services start
+    /// again.
     fn last_pass(&self) -> Result<Guard, String> {
         let Source { old, facts, .. } = &self.source;
         let waves = facts.units.stop_order(&facts.sip_processes()).waves;
@@ -205,7 +211,7 @@ impl Switch<'_> {
         say(&format!("{} waits, and {} starts", self.old(), self.name()));
         let start = format!("{}/start", resource_path("vps", &self.server.name));
         submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
-        judge(self.host, self.server, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
+        await_trial_verdict(self.host, self.server, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
     }
 
     fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
@@ -241,7 +247,7 @@ impl Switch<'_> {
         Ok(())
     }
 
-    /// Stops the server, upon which the old machine returns.
+    /// Stops the server, which makes the old machine return to service.
     fn roll_back(&self, why: &str, is_reachable: bool) -> Failure {
         let name = self.name();
         say(&format!("{why}; so {name} stops, and {} returns", self.old()));
@@ -254,13 +260,14 @@ impl Switch<'_> {
             return anyhow!("{why}. {name} could not be stopped: {}; {advice}", describe(&failure)).into();
         }
         if is_reachable {
-            // If this fails, the wait for its return says what to do.
+            // Ignore a failure here: `await_return` then tells the user what to do.
             drop(self.source.old.order("back"));
         }
         self.await_return(why)
     }
 
-    /// The failure of the command, with what was then seen of the old machine.
+    /// Waits for the old machine to return to service. Returns the command's failure, which
+    /// includes the machine's state.
     fn await_return(&self, why: &str) -> Failure {
         let old = self.old();
         let port = self.source.facts.sip.map(|sip| sip.port());
@@ -283,8 +290,8 @@ impl Switch<'_> {
     }
 }
 
-/// Follows a server until it has passed or failed its trial.
-fn judge(host: &Host, server: &Server, mut trial: Trial) -> Result<(), String> {
+/// Polls a server until it has passed or failed its trial.
+fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result<(), String> {
     let name = plain(&server.name);
     let began = Instant::now();
     let mut booted_at = None;
@@ -311,7 +318,8 @@ fn judge(host: &Host, server: &Server, mut trial: Trial) -> Result<(), String> {
     }
 }
 
-/// Has the server tell the guard to switch off. Returns whether the machine was seen to do so.
+/// Makes the server signal the guard to power the old machine off. Returns whether the machine was
+/// seen to do so.
 fn signal_switch_off(host: &Host, server: &Server, address: IpAddr) -> bool {
     exec::run_script(host, &server.name, &Secrets::of(server).switch_off_script(address)).is_ok()
 }
@@ -358,7 +366,7 @@ fn describe(failure: &Failure) -> String {
     if let Failure::Failed(error) = failure { format!("{error:#}") } else { failure.to_string() }
 }
 
-/// Prints a line. Unlike `println!`, it does not end the switch if nobody reads it any more.
+/// Prints a line. Unlike `println!`, it does not abort the switch if standard output is closed.
 fn say(line: &str) {
     if output::is_json() {
         _ = writeln!(io::stderr(), "{line}")

@@ -19,7 +19,7 @@ const LIMIT: Duration = Duration::from_secs(200);
 /// The server's state according to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Finding {
-    /// It has not booted, or its host says nothing.
+    /// The server has not booted, or its host reports nothing.
     Absent,
     Down,
     Silent,
@@ -44,7 +44,7 @@ impl Finding {
 }
 
 pub(super) struct Trial {
-    /// How long it may take to its first answer; `None` if it has no check.
+    /// How long the server may take until its first answer; `None` if it has no health check.
     boot_limit: Option<Duration>,
     /// Whether the old machine had a gateway.
     needs_gateway: bool,
@@ -58,7 +58,7 @@ impl Trial {
         Self { boot_limit, needs_gateway, has_booted: false, finding: (Finding::Absent, Duration::ZERO) }
     }
 
-    /// Takes the latest finding, and returns the verdict once there is one.
+    /// Records the latest finding, and returns the verdict once there is one.
     pub(super) fn see(&mut self, finding: Finding, waited: Duration) -> Option<Result<(), &'static str>> {
         if self.finding.0 != finding {
             self.finding = (finding, waited);

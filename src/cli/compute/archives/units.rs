@@ -10,14 +10,16 @@ const KEPT: &str = "ssh sshd dropbear dbus dbus-broker polkit getty serial-getty
                     qemu-guest-agent sssd nslcd winbind iscsid multipathd mdmonitor dm-event rpcbind rpc-statd";
 /// The name prefixes of further units that keep running.
 const KEPT_FAMILIES: [&str; 4] = ["systemd-", "sshd-", "sssd-", "lvm2-"];
-/// Units seldom say that they need their database, so these are stopped last.
+/// The database units. They are stopped last, since other units seldom declare that they need them.
 const DATABASES: [&str; 7] = ["mariadb", "mysql", "mysqld", "postgresql", "redis", "redis-server", "mongod"];
-/// These can stop and start a PBX that was restarted by hand, and so runs in a login session.
+/// The units that can stop and start a PBX even if it was restarted by hand, and so runs in a login
+/// session.
 const PBX_UNITS: [&str; 2] = ["freepbx.service", "asterisk.service"];
 
 #[derive(Debug, Default)]
 pub(super) struct Units {
-    /// systemd prints the properties of a unit in any order, and an empty line after them.
+    /// The units read so far. systemd prints a unit's properties in any order, followed by an empty
+    /// line.
     units: Vec<Unit>,
     /// The parts of the path of each process's control group.
     groups: BTreeMap<u32, Vec<String>>,
@@ -37,14 +39,15 @@ struct Unit {
 /// What a switch stops.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct StopOrder {
-    /// Each wave has stopped before the next begins. A unit comes before those that it needs.
+    /// The units in groups, each of which has stopped before the next begins. A unit comes before
+    /// the units that it needs.
     pub(super) waves: Vec<Vec<String>>,
     /// The processes that listen for SIP, and that none of these units stops.
     pub(super) loose_processes: Vec<u32>,
 }
 
 impl Units {
-    /// Takes a line of `scripts/facts.sh`.
+    /// Parses a line of output from `scripts/facts.sh`.
     pub(super) fn read(&mut self, words: &[&str]) {
         match *words {
             ["unit"] => self.units.push(Unit::default()),
@@ -168,7 +171,7 @@ impl Units {
         StopOrder { waves, loose_processes }
     }
 
-    /// Those of `among` that start before a unit, directly or through other units.
+    /// The units in `among` that start before the unit `name`, directly or through other units.
     fn needed_by<'a>(&'a self, name: &'a str, among: &BTreeSet<&str>) -> BTreeSet<&'a str> {
         let mut found = BTreeSet::new();
         let mut open = vec![name];

@@ -1,4 +1,4 @@
-//! The SIP messages of a call or an account: as a ladder, as they come, or as a capture file.
+//! Shows the SIP messages of a call or an account: as a ladder diagram, live, or in a capture file.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it writes a file, and waits")]
 
@@ -22,7 +22,7 @@ use crate::{Failure, Format, Host, output};
 const ASK_EVERY: Duration = Duration::from_secs(1);
 /// A message may reach the store this much later than a newer one, so each poll overlaps the last.
 const OVERLAP_MICROS: u64 = 10_000_000;
-/// The characters between two rails of the ladder.
+/// The number of characters between two vertical lines of the ladder diagram.
 const RUNG: usize = 34;
 
 const STREAM_TABLE: Table<AudioStream, 9> = Table {
@@ -143,7 +143,8 @@ fn save(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
         .with_context(|| format!("write {}", path.display()))?)
 }
 
-/// The system in the middle, the caller or the account on its left, and callees on its right.
+/// A ladder diagram with the telephone system in the middle, the caller or the account on its left,
+/// and callees on its right.
 #[derive(Default)]
 struct Ladder {
     /// The day of the last message, and the peers that its heading names.

@@ -1,6 +1,6 @@
-//! Unpacks a download beside its destination, and moves it there once it is whole. A guest has
-//! chosen the names and the links in the archive, so none of them decides where anything lands: not
-//! in this copy, and not in a later one.
+//! Unpacks a download beside its destination, and moves it there once it is complete. The names and
+//! links in the archive come from a guest, so they must never decide where a file is written, in
+//! this copy or in a later one.
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, BufReader, Read};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{AtFlags, CWD, FallocateFlags, Timespec, Timestamps, fallocate, utimensat};
 use tar::EntryType;
 
-/// The time, in seconds since 1970, that marks a link as a guest's.
+/// The timestamp, in seconds since 1970, that marks a symbolic link as copied from a guest.
 const COPIED_LINK_TIME: i64 = 86_400;
 /// A run of this many zero bytes becomes a hole in a sparse file.
 const HOLE_BYTES: usize = 64 << 10;

@@ -1,4 +1,5 @@
-//! Reads the variables for restic from a file of `NAME=VALUE` lines, as a shell or systemd has it.
+//! Reads the variables for restic from a file of `NAME=VALUE` lines, in the format of a shell or of
+//! systemd.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,14 +15,15 @@ pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     parse(&text).map_err(unusable)
 }
 
-/// Takes out the password and leaves only the keys. A file that was written for restic itself also
-/// names the repository.
+/// Removes the password from `variables` and returns it, leaving only the access keys. A file that
+/// was written for restic itself also names the repository.
 pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<String> {
     variables.remove("RESTIC_REPOSITORY");
     variables.remove("RESTIC_PASSWORD")
 }
 
-/// An error names the line and quotes nothing of it, since it may be a key.
+/// Parses the file. An error gives the line's number but does not quote the line, since it may hold
+/// a key.
 fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let lines = text.lines().map(str::trim).zip(1..);
     let variables = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).map(|(line, number)| {
@@ -43,7 +45,8 @@ fn variable(line: &str) -> Option<(String, String)> {
             let (inside, after) = rest.split_once(quote)?;
             (after.is_empty() || after.trim_start().starts_with('#')).then_some(inside)?
         }
-        // A shell sees a comment here, and systemd a part of the key.
+        // Reject this ambiguous value: a shell would read a comment here, but systemd a part of the
+        // key.
         None if value.contains(" #") || value.contains("\t#") => return None,
         None => value,
     };

@@ -122,7 +122,7 @@ pub(super) fn print_site(site: &Site) {
     print_attention(site);
 }
 
-/// Prints what a person has to do about a site.
+/// Prints what the administrator has to do about a site.
 pub(super) fn print_attention(site: &Site) {
     let name = plain(&site.name);
     if let Some(since) = &site.problem_since {
@@ -145,7 +145,8 @@ pub(super) fn print_attention(site: &Site) {
     }
 }
 
-/// Prints the points of one site or of all. A site that does not answer hides no other's points.
+/// Prints the recovery points of one site or of all. If a site does not answer, those of the others
+/// are still printed.
 pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> Result<(), Failure> {
     let names = match site {
         Some(name) => vec![name.to_owned()],

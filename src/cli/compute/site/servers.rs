@@ -144,7 +144,7 @@ impl Chosen {
         send(&self.site.host, "POST", &format!("{}/{verb}", self.site.path()), form)
     }
 
-    /// Waits for each task, and calls `print` for those that complete. The tasks run side by side.
+    /// Waits for each task, and calls `print` for those that complete. The tasks run concurrently.
     fn follow(
         &self,
         verb: &str,

@@ -10,12 +10,12 @@ use super::{BRIDGE, Change, check_not_generated};
 use crate::setup::machine;
 
 const MAIN: &str = "/etc/network/interfaces";
-/// Levels of `source` that are followed.
+/// The maximum depth to which `source` lines are followed.
 const MAX_DEPTH: usize = 8;
 
 type Files = Vec<(PathBuf, String)>;
 
-/// `None` if ifupdown does not configure the port.
+/// Plans the change; `None` if ifupdown does not configure the port.
 pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     let name = &port.ifname;
     if !machine::succeeds("ifquery", &[name]) {
@@ -36,7 +36,7 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     }))
 }
 
-/// A file, and those that it includes.
+/// Reads a file, and the files that it includes.
 fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
     let depth = depth.checked_sub(1).with_context(|| format!("{} includes itself", path.display()))?;
     let text = machine::read(path)?;
@@ -126,7 +126,7 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
     Ok(changed)
 }
 
-/// Also as `eth0:1`, `eth0.5`, or in a path.
+/// Whether a line mentions the device, also in forms such as `eth0:1` and `eth0.5`, or in a path.
 fn mentions(line: &str, device: &str) -> bool {
     let is_part = |letter: char| letter.is_ascii_alphanumeric();
     line.match_indices(device).any(|(at, _)| {

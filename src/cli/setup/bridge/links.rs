@@ -25,7 +25,7 @@ pub(super) struct Link {
     pub mac: String,
     pub mtu: u32,
     pub master: Option<String>,
-    /// The interface below a VLAN.
+    /// The parent interface, if this is a VLAN.
     link: Option<String>,
     link_type: String,
     linkinfo: Kind,
@@ -52,7 +52,7 @@ struct Route {
     dst: String,
     gateway: Option<IpAddr>,
     dev: String,
-    /// Empty for one that `ip route add` has made.
+    /// The route's origin; empty for a route that `ip route add` has made.
     protocol: String,
     metric: u32,
 }
@@ -62,7 +62,7 @@ impl Link {
         self.linkinfo.info_kind.as_deref() == Some("bridge")
     }
 
-    /// Without the addresses that IPv6 makes up by itself, which may differ on a bridge.
+    /// The interface's addresses, without the automatic IPv6 ones, which may differ on a bridge.
     fn addresses(&self) -> impl Iterator<Item = &Address> {
         self.addr_info.iter().filter(|address| address.scope == "global" && (address.local.is_ipv4() || !address.dynamic))
     }
@@ -98,7 +98,7 @@ impl Network {
         self.links.iter().flat_map(|link| &link.addr_info).any(|other_address| other_address.local.to_string() == address)
     }
 
-    /// Whether it is wired Ethernet, with nothing above or below it.
+    /// Whether `link` is wired Ethernet, with no other interface stacked above or below it.
     pub(super) fn is_plain(&self, link: &Link) -> bool {
         link.link_type == "ether"
             && matches!(link.linkinfo.info_kind.as_deref(), None | Some("veth"))
@@ -111,7 +111,8 @@ impl Network {
         self.routes_of(link).filter(|route| route.dst == "default").filter_map(|route| route.gateway)
     }
 
-    /// The subnets that contain their gateway: only there an address follows its server by itself.
+    /// The subnets that contain their gateway. Only in those does an address follow its server to
+    /// another host automatically.
     pub(super) fn subnets(&self, link: &Link) -> Vec<Subnet> {
         let ranges = link.addresses().filter_map(|address| IpNet::new(address.local, address.prefixlen).ok());
         let subnet = |range: IpNet| {
@@ -122,7 +123,8 @@ impl Network {
         subnets
     }
 
-    /// Fails unless the bridge has the port, and all that the port had.
+    /// Fails unless the port is in the bridge, and the bridge has the addresses and routes that the
+    /// port had.
     pub(super) fn check_moved(&self, port: &Link, after: &Self) -> anyhow::Result<()> {
         let bridge = after.link(BRIDGE).context("it did not appear")?;
         let is_plugged = after.link(&port.ifname).is_some_and(|now| now.master.as_deref() == Some(BRIDGE));

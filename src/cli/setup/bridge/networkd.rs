@@ -17,7 +17,7 @@ struct Status {
     network_file: PathBuf,
 }
 
-/// `None` if systemd-networkd does not configure the port.
+/// Plans the change; `None` if systemd-networkd does not configure the port.
 pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
     let name = &port.ifname;
     if !machine::succeeds("systemctl", &["is-active", "systemd-networkd.service"]) {

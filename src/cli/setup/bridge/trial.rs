@@ -18,14 +18,15 @@ use super::Change;
 use crate::setup::Outcome;
 use crate::setup::machine::{self, UNITS};
 
-/// Root runs its scripts, so it is not in a folder of the user palisade.
+/// The folder with the trial's scripts. Root runs them, so it must not be in a folder of the user
+/// palisade.
 const FOLDER: &str = "/var/lib/palisade-bridge";
 const APPLY: &str = "palisade-bridge";
 const UNDO: &str = "palisade-bridge-undo";
-/// Time for the network tool, for the checks and for a person's answer.
+/// The length of the trial, which covers the network tool, the checks and the user's answer.
 pub(super) const SECONDS: u32 = 120;
 
-/// Takes back the bridge of a run that was interrupted.
+/// Removes the unconfirmed bridge that an interrupted run has left.
 pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Result<()> {
     if ["pending", "undoing"].iter().any(|mark| Path::new(FOLDER).join(mark).exists()) {
         undo()?;
@@ -75,7 +76,7 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
     write_file("pending", "")
 }
 
-/// Runs as a unit, so that the end of a session does not stop it halfway.
+/// Applies the change in a systemd unit, so that a lost session does not stop it halfway.
 pub(super) fn apply() -> anyhow::Result<()> {
     let script = format!("{FOLDER}/apply.sh");
     let words = [
@@ -101,6 +102,6 @@ pub(super) fn keep() -> anyhow::Result<()> {
 
 pub(super) fn undo() -> anyhow::Result<()> {
     let ended = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
-    // The timer may have been faster.
+    // Ignore a failure if the timer has already undone the change.
     if Path::new(FOLDER).exists() { ended.map(drop) } else { Ok(()) }
 }
