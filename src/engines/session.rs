@@ -31,7 +31,7 @@ pub async fn read_frame(input: &mut (impl AsyncRead + Unpin)) -> io::Result<Fram
     Ok(Frame::from_parts(kind, body).ok_or(io::ErrorKind::InvalidData)?)
 }
 
-/// Sends a frame at once.
+/// Writes a frame and flushes it.
 pub async fn write_frame(output: &mut (impl AsyncWrite + Unpin), frame: Frame) -> io::Result<()> {
     output.write_all(&frame.encode()).await?;
     output.flush().await

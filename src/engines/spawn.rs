@@ -35,8 +35,8 @@ pub fn spawn(program: &Path, client: &Client, uid: u32) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Like [`spawn`], but the caller waits for the child process: a waiting thread started here would
-/// keep the capabilities that the caller drops later.
+/// Starts the service as [`spawn`] does, but returns the child for the caller to reap. A reaping
+/// thread started here would keep the capabilities that the caller drops later.
 pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, Problem> {
     let directory = folder::prepare(client.directory(), User::find(&uid.to_string())?)?;
     let log = directory.join("service.log");

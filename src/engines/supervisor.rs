@@ -15,7 +15,7 @@ pub const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PI
 /// How many keep-alive pings are sent within the unit's `WatchdogSec`.
 const PINGS_PER_LIMIT: u32 = 4;
 
-/// The process starts or stops, which may take long.
+/// The process is starting or stopping, which may take long, so no progress is required.
 const DISARMED: u8 = 0;
 /// The main loop has completed an iteration since the last ping.
 const PROGRESSED: u8 = 1;
@@ -50,8 +50,8 @@ impl WatchdogFeeder {
         self.0.store(PROGRESSED, Ordering::Relaxed);
     }
 
-    /// Records that the main loop has ended normally. The unit's `TimeoutStopSec` limits what
-    /// follows.
+    /// Records that the main loop has ended normally. From then on the unit's `TimeoutStopSec`
+    /// applies.
     pub fn disarm(&self) {
         self.0.store(DISARMED, Ordering::Relaxed);
     }

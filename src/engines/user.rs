@@ -41,7 +41,7 @@ impl User {
         Ok(Self { uid, gid: number("-g").unwrap_or(NO_GROUP) })
     }
 
-    /// Does `work` with the rights of this user.
+    /// Runs `work` with the rights of this user.
     pub(crate) fn run<T: Send>(self, work: impl FnOnce() -> T + Send) -> io::Result<T> {
         let as_user = || {
             if self.uid != 0 {
@@ -64,7 +64,7 @@ impl User {
     pub(crate) fn command(self, name: &str) -> Command {
         let mut command = program::command("setpriv");
         command.args([format!("--reuid={}", self.uid), format!("--regid={}", self.gid)]);
-        // A change of user clears the signal for the parent's death, so it is set again.
+        // Changing the user clears the parent-death signal, so set it again.
         command
             .args(["--clear-groups", "--no-new-privs", "--pdeathsig", "KILL", "--", name])
             .current_dir("/");
@@ -87,7 +87,7 @@ impl User {
         })?
     }
 
-    /// Like [`Self::open`], with an error message that suits a file of an image.
+    /// Opens a file of an image with the rights of this user, and explains a failure.
     pub(crate) fn open_image(self, path: &Path) -> Result<File, Problem> {
         self.open(path).map_err(|error| self.unreadable_image(path, &error))
     }

@@ -11,7 +11,7 @@ pub(crate) mod systemd;
 pub(crate) const ROOTFS: &str = "rootfs";
 pub(crate) const KERNEL: &str = "vmlinuz";
 pub(crate) const INITRD: &str = "initrd";
-/// A machine without this file gets no disk for cloud-init.
+/// The file with a machine's cloud-init settings. Without it, the machine gets no cloud-init disk.
 pub(crate) const CLOUD_INIT_RECORD: &str = "cloud-init.json";
 pub(crate) const UEFI_VARIABLES: &str = "uefi-variables";
 pub(crate) const IDENTITY: &str = "identity.json";

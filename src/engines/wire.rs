@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub(crate) const MAX_LINE: u64 = 1 << 20;
 /// The maximum size of a reply. The longest lists the manifests of a pool or a repository.
 pub(crate) const MAX_REPLY: u64 = 256 << 20;
-/// The buffer size of a socket between a host process and its service, if the system allows it.
+/// The buffer size of a socket between a host process and its service, if the system allows that.
 pub(crate) const SOCKET_BYTES: usize = 1 << 20;
 /// A transfer fails after this long without progress. There is no limit on its whole time.
 pub(crate) const COPY_TIMEOUT: Duration = Duration::from_secs(120);
@@ -56,7 +56,7 @@ pub(crate) enum Request {
     Stream(Side, TransferRequest),
     /// After a result without a problem, the connection carries the frames of a session.
     Session(SessionRequest),
-    /// Like the requests to execute and to stream, for work that has a lower priority than the
+    /// The background variants of the requests, for work that has a lower priority than the
     /// servers.
     #[serde(rename = "BackgroundOrder")]
     BackgroundExecute(EngineRequest),

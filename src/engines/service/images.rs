@@ -1,4 +1,4 @@
-//! Keeps unpacked images as snapshots, makes drafts from them, and carries them between pools.
+//! Stores unpacked images as snapshots, makes drafts from them, and copies them between pools.
 
 use std::cell::OnceCell;
 use std::fs::File;
@@ -50,7 +50,7 @@ impl Service {
         Ok(EngineResponse::Done)
     }
 
-    /// Unpacks an image into a pool, unless the pool has it. Answers with the bytes of its files.
+    /// Unpacks an image into a pool, unless the pool has it. Returns the total size of its files.
     pub(super) fn add_image(
         &self,
         image: ImageId,
@@ -116,7 +116,7 @@ impl Service {
         let lock = self.locks.take(image.snapshot().0, LockKind::Volume, &context)?;
         if has_image(store.as_ref(), image)? {
             drop(lock);
-            // The data is read to its end, so that the sender sees no broken connection.
+            // Drain the input, so that the sender sees no broken connection.
             return io::copy(&mut session.input(), &mut io::sink()).map(drop).failed_to("receive the image");
         }
         if store.kind().engine() == EngineKind::Qemu {
@@ -141,7 +141,7 @@ impl Service {
         context: &CallContext,
     ) -> Result<Draft, Problem> {
         let store = self.pools.get(pool)?;
-        // A server's image in a shared pool keeps nothing for other servers.
+        // In a shared pool each server has its own Ceph image, which caches nothing for others.
         let shared = parts_of(pool).map(|(shared, _)| shared);
         let from_image = |folder| Draft { folder, is_from_image: true };
         if store.kind().engine() == EngineKind::Lxc {
@@ -179,7 +179,7 @@ impl Service {
     }
 
     /// Calls `fill` with an empty draft, and keeps the result as the image's snapshot. Nothing else
-    /// stays in the pool. The caller holds the volume lock of the image's id.
+    /// is left in the pool. The caller holds the volume lock of the image's id.
     pub(super) fn store_image<T>(
         &self,
         image: ImageId,

@@ -1,9 +1,9 @@
 //! Leases: how long a server may be on the network without a renewal from the cluster. They keep a
-//! host that is cut off from serving with a server that another host has taken over.
+//! host that is cut off from running a server that another host has taken over.
 //!
-//! The list of leased servers changes seldom and is synced to disk, so that no crash lets one run
-//! without a lease. The expiry times change every few seconds and are not synced: they are times of
-//! the boot clock, and after a reboot every lease counts as expired.
+//! The list of leased servers rarely changes and is synced to disk, so that no crash lets a server
+//! run without a lease. The expiry times change every few seconds and are not synced: they are
+//! times of the boot clock, and after a reboot every lease counts as expired.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -40,13 +40,13 @@ pub(super) struct Leases {
 /// What happens to a running server when its lease ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expiry {
-    /// The watchdog stops it.
+    /// The watchdog stops the server.
     Stop,
-    /// The kernel unplugs its ports.
+    /// The kernel unplugs the server's ports.
     Unplug,
 }
 
-/// The changes of one request. A server in several lists counts as being in the last of them.
+/// The lease changes of one request. If a server is in several lists, the last list wins.
 pub(super) struct Change<'a> {
     /// When the host made the request, by the boot clock; `None` if no host made it.
     pub(super) sequence: Option<Duration>,
@@ -55,7 +55,7 @@ pub(super) struct Change<'a> {
     pub(super) released: &'a [ServerId],
     pub(super) renewed: &'a [(ServerId, u32)],
     pub(super) revoked: &'a [ServerId],
-    /// The renewed servers whose leases their gateways renew, too.
+    /// The renewed servers whose leases are also renewed by answers from their gateways.
     pub(super) fenced: &'a [FencedServer],
 }
 
@@ -194,12 +194,12 @@ impl Leases {
         })
     }
 
-    /// Changes the leases in memory, either as a whole or not at all.
+    /// Applies a change to the leases in memory, atomically.
     pub(super) fn apply(&self, change: &Change<'_>) -> Result<(), Problem> {
         held(&self.current).apply(change, since_boot())
     }
 
-    /// Ends every lease in memory, and refuses the requests that were made before.
+    /// Expires every lease in memory, and refuses all requests that were made before this call.
     pub(super) fn end_all(&self) {
         let mut table = held(&self.current);
         let now = since_boot();
@@ -208,7 +208,7 @@ impl Leases {
         }
         table.fenced.clear();
         table.sequence = now;
-        table.revision = table.revision + 1;
+        table.revision += 1;
     }
 
     /// Forgets the lease of a wiped server in memory if it has expired. A valid one is kept: it may
@@ -222,7 +222,7 @@ impl Leases {
         }
     }
 
-    /// A number that rises with every change but the extension of leases.
+    /// A counter that increases with every change, except for a mere extension of leases.
     pub(super) fn revision(&self) -> u64 {
         held(&self.current).revision
     }
@@ -274,7 +274,7 @@ impl Leases {
         due.map(|(server, lease)| (*server, (lease.end + lease.grace).saturating_sub(now))).collect()
     }
 
-    /// The servers that the kernel must unplug, each with the time for that.
+    /// The servers that the kernel must unplug when their lease ends, each with its deadline.
     pub(super) fn deadlines(&self) -> BTreeMap<ServerId, Deadline> {
         let table = held(&self.current);
         let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);

@@ -14,7 +14,7 @@ use crate::engine::ServerDir;
 use crate::limits::Limits;
 use crate::{lxc, qemu};
 
-/// How often the service looks for containers that have rebooted.
+/// How often the service checks for containers that have rebooted.
 const REBOOT_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Service {
@@ -38,8 +38,8 @@ impl Service {
         self.record_limits(server_dir, definition).and_then(|()| apply(server_dir))
     }
 
-    /// Applies the limits of every running server once, and again at each new boot of a container,
-    /// at which LXC goes back to the limits of its start.
+    /// Applies the limits of every running server once, and again whenever a container reboots,
+    /// since LXC then restores the limits that it had at its start.
     pub(super) fn watch_limits(self: &Arc<Self>) {
         let mut boots = BTreeMap::new();
         loop {

@@ -25,7 +25,7 @@ const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// How soon a server is checked again while it changes, or while a request holds its lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-/// How often the service looks for servers that run without being in its table.
+/// How often the service searches for running servers that are missing from its table of runs.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The last check of each pool.
@@ -62,7 +62,7 @@ impl Service {
         Liveness { servers, pools: pools.into_iter().map(liveness).collect() }
     }
 
-    /// Finds the servers and the faults that exist already, so that the first answer has them.
+    /// Finds the running servers and existing faults, so that the first answer includes them.
     pub(super) fn take_first_liveness(self: &Arc<Self>) {
         self.check_pools();
         self.record_unwatched_runs();
@@ -167,7 +167,7 @@ impl Service {
         let maintenance_work = disks.as_ref().and_then(|(_, maintenance_work)| maintenance_work.flatten());
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
-            // A check that has failed says nothing new.
+            // If the check itself has failed, keep the previous result.
             check.fault = found.unwrap_or(check.fault);
             check.is_running = false;
         }
@@ -178,7 +178,8 @@ impl Service {
         }
     }
 
-    /// Resumes the machines that this pool has paused, if it has free space again.
+    /// Resumes the machines that were paused because this pool was full, if it has free space
+    /// again.
     fn resume_machines(&self, pool: &str) {
         let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
         for (server, _) in paused.filter(|(server, _)| self.epochs.pool_of(*server).as_deref() == Some(pool)) {

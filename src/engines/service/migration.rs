@@ -54,7 +54,7 @@ impl Service {
         }
     }
 
-    /// A running machine, and the folder of its volume.
+    /// Returns a running machine's hardware, and the folder of its volume.
     fn describe_machine(&self, server: ServerId) -> Result<(Hardware, std::path::PathBuf), Problem> {
         let (_, volume) =
             self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume here")))?;

@@ -1,4 +1,4 @@
-//! Builds a template for an engine service that reaches no mirror of Debian, as in the demo.
+//! Builds a template for an engine service that cannot reach a Debian mirror, as in the demo.
 
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt;

@@ -17,18 +17,18 @@ use crate::process::{millis, since_boot};
 use crate::records::held;
 
 const MAX_AHEAD: Duration = Duration::from_secs(25 * 3_600);
-/// How long the extension of leases waits for the disk. A stale end on disk is safe, since it is
-/// earlier than the real one.
+/// How long an extension of leases waits for the disk. A stale expiry time on disk is safe, since
+/// it is earlier than the real one.
 const SAVE_TIMEOUT: Duration = Duration::from_millis(250);
-/// The maximum number of saves in the background: one that writes, and one that will write the
-/// newest ends.
+/// The maximum number of background saves: one that is writing, and one that waits to write the
+/// newest expiry times.
 const MAX_SAVES: usize = 2;
 /// The maximum number of threads that announce the servers of one request.
 const MAX_ANNOUNCERS: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Renewals {
-    /// The leases of all lower revisions are on disk and on every port.
+    /// The lowest revision of the leases that may not yet be on disk and on every port.
     unsettled: AtomicU64,
     settling: Mutex<()>,
     saves: AtomicUsize,
@@ -80,7 +80,7 @@ impl Service {
         })
     }
 
-    /// Fails if the end of a running server's lease keeps it off the network.
+    /// Fails if a running server is off the network because its lease has expired.
     pub(super) fn require_lease(&self, server: ServerId) -> Result<(), Problem> {
         self.leases
             .allow_start(server)

@@ -152,7 +152,7 @@ impl Service {
         self.epochs.admit(epoch_token).map(|_| lock)
     }
 
-    /// Makes a server's volume from the draft that `draft` begins, unless this epoch has made it.
+    /// Creates a server's volume from the result of `draft`, unless it was created in this epoch.
     pub(super) fn make_volume(
         &self,
         epoch_token: EpochToken, pool: &str,
@@ -229,7 +229,8 @@ impl Service {
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
-    /// Gives a server's new ports the deadline in memory, which may be later than that on disk.
+    /// Gives a server's new ports the deadline from memory, which may be later than the one on
+    /// disk.
     pub(super) fn take_over_deadlines(&self, server: ServerId) {
         if self.leases.has_deadline(server)
             && let Err(problem) = self.deadlines.follow()
@@ -348,8 +349,8 @@ impl Service {
         Ok(health::running_state(&server_dir, guest.as_ref()))
     }
 
-    /// Whether a volume is unchanged since a snapshot. A server with a hook may have data in its
-    /// memory, which only the hook writes.
+    /// Whether a volume is unchanged since a snapshot. A server with a snapshot hook may have data
+    /// in memory that only the hook writes to disk.
     fn is_unchanged(
         &self,
         epoch_token: EpochToken,

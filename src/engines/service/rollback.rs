@@ -38,8 +38,8 @@ impl Service {
         self.replace_volume_by(epoch_token, pool, point, check, copy, context)
     }
 
-    /// Replaces a volume by the data of `point`. `check` runs while the old volume is still there.
-    /// `draft` gets its result, and returns the folder with the new data.
+    /// Replaces a volume with the data of `point`. `check` runs while the old volume still exists.
+    /// `draft` receives the result of `check`, and returns the folder with the new data.
     pub(super) fn replace_volume_by<T>(
         &self,
         epoch_token: EpochToken, pool: &str, point: RecoveryPointId,
@@ -51,7 +51,7 @@ impl Service {
         let store = self.pools.get(pool)?;
         let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
         let _power = self.lock(epoch_token, LockKind::Power, context)?;
-        // A pool that cannot be read would seem to have no volume.
+        // Fail if the pool cannot be read, since it would then seem to have no volume.
         self.free_bytes(pool)?;
         if let Some((_, folder)) = self.find_volume(server)? {
             let is_in_pool = store.volume(server)?.is_some();
@@ -83,7 +83,8 @@ impl Service {
             if let Err(problem) = store.wipe(server) {
                 tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
             }
-            // The old data comes back next, and a failed download may have filled the pool.
+            // Wait for space: the old data is restored next, and a failed download may have filled
+            // the pool.
             store.await_freed_space(context);
         })
     }

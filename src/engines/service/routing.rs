@@ -1,4 +1,5 @@
-//! Keeps the host's routing, and announces an address only while its server runs under its lease.
+//! Maintains the host's routing. An address is announced only while its server runs with a valid
+//! lease.
 
 pub(super) mod hooks;
 mod pace;
@@ -57,15 +58,15 @@ impl Router {
         held(&self.wanted).clone()
     }
 
-    /// The addresses of servers whose packets may pass this host: those with forwards that it
-    /// holds, and the routed ranges.
+    /// The server addresses whose packets may pass through this host: the routed ranges, and the
+    /// addresses of servers whose forwards this host holds.
     pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
         let Some(routing) = self.wanted() else { return Vec::new() };
         let routed = routing.networks.iter().filter(|network| network.is_routed).map(|network| network.range);
         routing.held().map(|server| server.outside.address.into()).chain(routed).collect()
     }
 
-    /// Stores and applies a routing, and returns what the host sees of it.
+    /// Stores and applies a routing, and returns a report of its state on this host.
     pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
         let routing = Arc::new(routing);
         let mut outcome = Ok(());
@@ -133,8 +134,8 @@ impl Service {
         })
     }
 
-    /// Follows the claims in a thread of its own, so that no slow rule delays the end of an
-    /// announcement.
+    /// Watches the claims to addresses in a separate thread, so that no slow rule update delays
+    /// withdrawing an announcement.
     pub(super) fn watch_claims(self: &Arc<Self>) {
         let mut announced = Announced::default();
         loop {
@@ -160,7 +161,8 @@ impl Service {
         }
     }
 
-    /// Until when a running server of a claim may be on the network; `None` if none may.
+    /// The time until which a claim's running server may be on the network; `None` if no server
+    /// may.
     fn end_of(&self, claim: &Claim) -> Option<Duration> {
         let running = claim.servers.iter().filter(|server| self.runs.is_live(**server));
         running

@@ -1,5 +1,5 @@
-//! A table of each server's present run and of its *endings*, the exits that nobody asked for. The
-//! kernel reports when a run's process ends, so quiet servers cost nothing, and `Liveness` only
+//! A table of each server's current run and of its *endings*, which are its unrequested exits. The
+//! kernel reports when a run's process exits, so quiet servers cost nothing, and `Liveness` only
 //! copies the table.
 //!
 //! The table's lock is never held during IO. A run is recorded under its server's lock `Power`.
@@ -34,9 +34,9 @@ use crate::{console, lxc};
 
 /// The file in a server's folder that holds the boot's id and the server's [`History`].
 const FILE: &str = "runs.json";
-/// The maximum number of ends that one wait returns.
+/// The maximum number of exits that one wait returns.
 const MAX_EVENTS: usize = 64;
-/// How long the end of a machine waits for the last events of QEMU.
+/// How long to wait for QEMU's last events after a machine has exited.
 const LAST_EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Runs {
@@ -53,10 +53,10 @@ struct Entry {
     history: History,
     /// The run of `history`, unless its process is known to have ended.
     live: Option<LiveRun>,
-    /// When the process was seen to end, until that is recorded.
+    /// When the process was seen to exit; `None` once the exit is recorded.
     ended: Option<Duration>,
     follower: Option<Follower>,
-    /// Whether the service itself ends the run.
+    /// Whether the service itself is stopping the server.
     is_stopping: bool,
     /// Whether something has happened that [`Runs::record`] has yet to record.
     is_due: bool,
@@ -64,7 +64,7 @@ struct Entry {
     pbx: Option<(u32, String)>,
 }
 
-/// A server that has its process.
+/// A run whose main process is alive.
 #[derive(Clone)]
 pub(super) struct LiveRun {
     pub(super) engine: EngineKind,
@@ -84,7 +84,7 @@ impl Entry {
 }
 
 impl Runs {
-    /// Takes over the histories of an earlier service. Nothing is recorded yet.
+    /// Loads the histories that an earlier service has saved. Nothing is recorded yet.
     pub(super) fn open(server_dirs: &ServerDirs) -> Result<Self, Problem> {
         let boot = super::leases::boot_id()?;
         let saved = |server_dir: ServerDir| {
@@ -109,7 +109,7 @@ impl Runs {
         table.iter().filter_map(liveness).collect()
     }
 
-    /// The servers that have their process, except those in a test boot.
+    /// The servers whose main process is alive, except those in a test boot.
     pub(super) fn live(&self) -> BTreeMap<ServerId, LiveRun> {
         held(&self.table).iter().filter_map(|(server, entry)| Some((*server, entry.live.clone()?))).collect()
     }
@@ -142,7 +142,7 @@ impl Runs {
         held(&self.oom_kills).last_in(&server_dir.name).filter(|kills| kills.ago_millis < run_millis)
     }
 
-    /// Waits until the process of a run ends, or the time is over.
+    /// Waits until the process of a run exits, or the timeout expires.
     pub(super) fn wait_for_ends(&self, timeout: Duration) {
         let mut events = Vec::with_capacity(MAX_EVENTS);
         let timeout = Timespec::try_from(timeout).unwrap_or_default();
@@ -158,8 +158,8 @@ impl Runs {
         held(&self.oom_kills).read_new();
     }
 
-    /// Announces that the service ends the present run, which then leaves no ending. It needs no
-    /// lock of the server.
+    /// Notes that the service is stopping a server, so that the exit is not recorded as an ending.
+    /// The caller needs no lock of the server.
     pub(super) fn expect_end(&self, server: ServerId) {
         held(&self.table).entry(server).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
     }
@@ -182,7 +182,7 @@ impl Runs {
         guest = None;
         }
         let main = guest.as_ref().map(|guest| guest.main_process());
-        // LXC is starting, rebooting or clearing away the container.
+        // LXC is starting, rebooting or tearing down the container.
         let is_changing = matches!(main, Some(None));
         let (known, is_watched) = {
             let mut table = held(&self.table);
@@ -203,7 +203,7 @@ impl Runs {
         self.save(server_dir);
     }
 
-    /// Records what a start has led to. A container may have ended before it was seen to run.
+    /// Records the outcome of a start. A container may have exited before it was seen running.
     pub(super) fn record_start(self: &Arc<Self>, server_dir: &ServerDir, began: Duration) {
         self.record(server_dir);
         let has_run = held(&self.table).get(&server_dir.server).is_some_and(|entry| entry.history.run.is_some());
@@ -292,7 +292,7 @@ impl Runs {
         change(held(&self.table).entry(server).or_default())
     }
 
-    /// Changes a server's entry, unless that is no longer about the process of `run`.
+    /// Changes a server's entry, unless the entry now refers to another process than that of `run`.
     fn edit_run(&self, server: ServerId, run: Run, change: impl FnOnce(&mut Entry)) {
         let mut table = held(&self.table);
         let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|recorded| recorded.process == run.process);
@@ -310,7 +310,8 @@ impl Runs {
     }
 }
 
-/// Removes a server's history before a stop, so that no later service takes that for an ending.
+/// Removes a server's history before a stop, so that no later service mistakes the stop for an
+/// unrequested exit.
 pub(super) fn remove_record(server_dir: &ServerDir) {
     let _there_may_be_none = fs::remove_file(server_dir.folder.join(FILE));
 }

@@ -1,4 +1,4 @@
-//! The session at the screen of a virtual machine.
+//! The session that shows a user the screen of a virtual machine.
 
 use std::io::{self, Write};
 use std::net::Shutdown;

@@ -1,4 +1,4 @@
-//! The session at the serial console of a virtual machine.
+//! The session that attaches a user to the serial console of a virtual machine.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::Shutdown;
@@ -15,10 +15,10 @@ use crate::engine::ServerDir;
 use crate::problem::IoContext;
 use crate::qemu::serial::Line;
 
-/// Ctrl-], with which a user leaves.
+/// Ctrl-], the key that ends the session.
 const ESCAPE: u8 = 0x1d;
 const GREETING: &[u8] = b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
-/// After the end of its input a session goes on until the machine has been silent for this long.
+/// After its input has ended, a session continues until the machine has been silent for this long.
 const SILENCE: Duration = Duration::from_secs(2);
 /// How long a write waits for a guest that reads nothing. The session ends then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! The service's end of a session: its frames, and who serves each request.
+//! The service's end of a session: sends and receives its frames, and dispatches its request.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -74,7 +74,8 @@ fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -
 }
 
 impl Session {
-    /// Tells the client that frames follow. A problem before this call refuses the request.
+    /// Accepts the session, so that frames can follow. A problem before this call refuses the
+    /// request.
     pub(crate) fn accept(&self) -> Result<(), Problem> {
         let mut is_accepted = held(&self.is_accepted);
         if !std::mem::replace(&mut *is_accepted, true) {
@@ -105,7 +106,7 @@ impl Session {
         Input { session: self, unread: io::Cursor::default(), has_ended: false }
     }
 
-    /// Whether a frame can be read, or comes within `limit`.
+    /// Whether a frame can be read now, or arrives within `limit`.
     pub(super) fn has_input(&self, limit: Duration) -> bool {
         poll(&mut [PollFd::new(&self.socket, PollFlags::IN)], Timespec::try_from(limit).ok().as_ref())
             == Ok(1)

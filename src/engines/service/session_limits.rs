@@ -69,7 +69,8 @@ impl OpenSessions {
         Ok(Slot { sessions: self, purpose })
     }
 
-    /// The number of sessions for SIP reports. They are always open, so they keep no service alive.
+    /// The number of sessions for SIP reports. They are always open, so they do not count as
+    /// activity.
     pub(super) fn sip_report_count(&self) -> usize {
         held(&self.0).get(&Purpose::SipReports).copied().unwrap_or(0)
     }

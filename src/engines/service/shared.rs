@@ -23,10 +23,9 @@ use crate::volume::UEFI_VARIABLES;
 use crate::{files, records};
 
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a killed server gets to end, before its writes to a full Ceph are given up.
+/// How long a killed server may take to exit before its writes to a full Ceph are aborted.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
-/// Above this number, the waiting manifests are dropped. The host sends those that it still has
-/// again.
+/// Above this number, all waiting manifests are dropped. The host resends those that still exist.
 const MAX_WAITING_MANIFESTS: usize = 16_384;
 
 /// The manifests for images, by the names of their pools. An image may not be attached yet.
@@ -70,7 +69,7 @@ impl Service {
         }
     }
 
-    /// The caller holds the lock `Power`.
+    /// Attaches a server's Ceph image to this host. The caller holds the lock `Power`.
     fn attach(&self, wanted: &Attachment) -> Result<(), Problem> {
         let server = wanted.epoch_token.server;
         let pool = self.pools.shared(&wanted.pool)?;
@@ -99,7 +98,7 @@ impl Service {
         })
     }
 
-    /// Calls `stop`, and frees the processes that it has killed if they wait for a full Ceph.
+    /// Calls `stop`, and unblocks the killed processes if they are stuck writing to a full Ceph.
     pub(super) fn stop_despite_full_ceph<T>(
         &self,
         server_dir: &ServerDir,
@@ -131,7 +130,8 @@ impl Service {
         }
     }
 
-    /// A machine that has arrived live writes its variables outside its volume until it ends.
+    /// Saves a machine's UEFI variables into its volume. After a live move, the machine writes them
+    /// outside its volume until it exits.
     fn keep_uefi_variables(&self, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
         let folder = pool.arrival_folder(server);
         let has_ended = || guest(&self.server_dirs.of(server)).is_none();
@@ -160,7 +160,7 @@ impl Service {
         shared.remove_if_empty(server, false)
     }
 
-    /// Watches the images in a thread of its own, since it may wait for Ceph without end.
+    /// Watches the images in a separate thread, since a call to Ceph may block indefinitely.
     pub(super) fn watch_images(self: &Arc<Self>) {
         loop {
             for (name, pool) in self.pools.all_shared() {

@@ -1,5 +1,5 @@
 //! Keeps the quota of each container's volume at its share of the pool. The kernel enforces the
-//! quotas, so the last ones hold while the service does not run.
+//! quotas, so they stay in force while the service is down.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -28,7 +28,7 @@ const QUIET_ZFS_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(super) struct Shares(Mutex<BTreeMap<String, Arc<Mutex<Round>>>>);
 
-/// The last time that a pool's free space was divided among its servers.
+/// The result of the last round in which a pool's free space was divided among its servers.
 #[derive(Default)]
 struct Round {
     next: Option<Instant>,
@@ -79,7 +79,7 @@ impl Service {
         round.has_failed = changed.is_err();
     }
 
-    /// Returns whether a quota has changed. Only servers that were started here have a quota.
+    /// Sets the quotas of the servers that were started here, and returns whether any has changed.
     fn set_quotas(&self, pool: &str, store: &dyn VolumeStore, promised: &mut u64) -> Result<bool, Problem> {
         let server_dirs = parts_of(pool).map_or_else(|| self.server_dirs.all(), |(_, server)| vec![self.server_dirs.of(server)]);
         let servers =
@@ -111,7 +111,7 @@ impl Service {
         if store.kind() != StoreKind::Qcow2 {
             return held(&self.shares.of(pool)).promised_bytes;
         }
-        // A machine needs no quota, since its disk has a size.
+        // A virtual machine needs no quota, since its disk has a fixed size.
         let claim = |server| {
             let size = store.size(server, &CallContext::default()).ok()?;
             let used_bytes = size.referenced_bytes?;
@@ -127,7 +127,7 @@ impl Service {
         Limits::read(&self.server_dirs.of(server))?.disk_bytes
     }
 
-    /// The bytes that a server's quota lets it write yet; `None` if no quota is known.
+    /// How many more bytes a server's quota lets it write; `None` if no quota is known.
     pub(super) fn headroom(&self, server: ServerId, pool: &str) -> Option<u64> {
         self.pools.get(pool).and_then(|store| store.quotas(&[server])).ok()?.pop()?.headroom()
     }

@@ -65,7 +65,8 @@ impl Service {
         }
         self.pools.end_maintenance();
         let noted = self.shutdown.begin();
-        // A start checks the flag after it has made its folder, so it is refused or listed here.
+        // A start checks the flag after creating its folder, so it is either refused or listed
+        // here.
         let server_dirs = self.server_dirs.all();
         thread::scope(|scope| {
             for server_dir in &server_dirs {

@@ -28,8 +28,8 @@ const BUDGET_INTERVAL: Duration = Duration::from_millis(100);
 /// The bytes that are relayed for one container in a [`BUDGET_INTERVAL`]. Further datagrams wait in
 /// the container's own socket, which drops them when it is full.
 const BUDGET_BYTES: usize = 100 << 10;
-/// The fewest bytes that one report takes from the budget. That limits a container to 2,000 reports
-/// a second.
+/// The minimum that one report costs of the budget, in bytes. That limits a container to 2,000
+/// reports a second.
 const MIN_REPORT_COST: usize = 512;
 /// The bytes that a skipped datagram takes from the budget.
 const SKIPPED_DATAGRAM_COST: usize = 64;
@@ -53,7 +53,7 @@ struct Relay {
     listeners: BTreeMap<ServerId, Listener>,
     to_host: SyncSender<Frame>,
     buffer: Vec<u8>,
-    /// The runs that send no reports, with the time at which each is asked again.
+    /// The runs that send no reports, each with the time at which it is checked again.
     mute: BTreeMap<ServerId, (u32, Instant)>,
 }
 
@@ -150,7 +150,8 @@ impl Listener {
     fn receive<'a>(&mut self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         let length = self.open.socket.recv(buffer).unwrap_or(0);
         let (offset, chunk) = HEP_UDP_CHUNK;
-        // The sensors see UDP on the wire. A flood over UDP must not use up the budget for TLS.
+        // Skip reports of SIP over UDP: the sensors see it on the wire, and a flood of it must not
+        // use up the budget for TLS.
         let is_udp = |datagram: &[u8]| datagram.get(offset..).is_some_and(|rest| rest.starts_with(&chunk));
         let datagram = buffer.get(..length).filter(|datagram| !datagram.is_empty() && !is_udp(datagram));
         let cost = datagram.map_or(SKIPPED_DATAGRAM_COST, |datagram| datagram.len().max(MIN_REPORT_COST));

@@ -1,4 +1,4 @@
-//! Gives a snapshot as a folder that can be read.
+//! Makes a snapshot readable as a folder.
 //!
 //! Not every store can mount a snapshot, but every store can make a draft volume from one. So the
 //! folder is a draft under a random server id. The id is recorded before the draft is made, so that
@@ -37,7 +37,8 @@ impl Service {
         snapshot: (ServerId, RecoveryPointId),
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
-        // As with an image, the draft shares the snapshot's blocks. `draft` would copy them on ZFS.
+        // Use `draft_from_image`, which shares the snapshot's blocks. `draft` would copy them on
+        // ZFS.
         self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, snapshot, context))
     }
 

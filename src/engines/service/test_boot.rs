@@ -30,11 +30,12 @@ const MIN_AND_MAX_WAIT_STEPS: (u32, u32) = (5, 24);
 /// A guest counts as still booting if its CPU time in a step exceeds the step's length divided by
 /// this number, that is 2 % of one processor.
 const IDLE_CPU_DIVISOR: u32 = 50;
-/// A guest that has work counts as starved if it gets no more than a quarter of a processor.
+/// A runnable guest counts as starved if it gets no more than a quarter of a CPU.
 const STARVED_CPU_DIVISOR: u32 = 4;
-/// The maximum number of steps that a starved guest gets on top: six minutes for a container.
+/// The maximum number of extra steps for a starved guest: six minutes for a container.
 const MAX_STARVED_STEPS: u32 = 72;
-/// How long a PBX that answers from nearby has to answer from outside. It may get its route back.
+/// How long a PBX that answers only the check from nearby gets to answer the check from outside
+/// too. Its route may be restored meanwhile.
 const OUTSIDE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) fn is_test_boot(server_dir: &ServerDir) -> bool {
@@ -60,7 +61,8 @@ impl Service {
             return Err(invalid(format!("{} runs here, so it cannot be tried", epoch_token.server)));
         }
         definition.isolate();
-        // The definition is written to disk, and the call's password must not be.
+        // Take out the test call, since the definition is written to disk and the password must not
+        // be.
         let order = definition.test_call.take();
         let marked = fs::create_dir_all(&server_dir.folder)
             .and_then(|()| fs::write(server_dir.folder.join(TEST_BOOT_MARKER), ""));
@@ -83,7 +85,8 @@ impl Service {
         reply.map(|reply| call.map_or(EngineResponse::of_health_check(reply), EngineResponse::Called))
     }
 
-    /// The best reply of a server in a test boot. Fails if the server exits.
+    /// Waits for a server in a test boot to answer SIP, and returns its best reply. Fails if it
+    /// exits.
     fn wait_for_sip(
         &self,
         server_dir: &ServerDir,
@@ -152,12 +155,13 @@ impl Service {
 struct BootDeadline {
     step: Duration,
     steps: u32,
-    /// The steps in which the host has kept the guest waiting. They do not count against it.
+    /// The number of steps in which the guest was starved of CPU. They do not count toward the
+    /// limit.
     starved_steps: u32,
     /// The guest's processor time at the end of the last step.
     used: Duration,
-    /// The polls of the guest in this step, and those that found it running or waiting for a
-    /// processor.
+    /// The number of polls in this step, and of those that found the guest running or waiting for a
+    /// CPU.
     polls: u32,
     active_polls: u32,
 }
@@ -218,14 +222,14 @@ mod tests {
 
     #[test]
     fn a_guest_that_waits_for_the_processor_is_not_idle() {
-        // Each gets a hundredth of a processor.
+        // Each guest gets 1% of a CPU.
         let starved_until = |end: u64| seconds_waited(10, |second| (second < end, second * 10));
         assert_eq!([0, 200].map(starved_until), [25, 225].map(Ok));
         assert_eq!(starved_until(u64::MAX), Err(360));
     }
 
-    /// When the wait ends, or fails. `guest` says for each second whether the guest is active, and
-    /// the milliseconds that it has used.
+    /// Returns the second at which the wait ends or fails. `guest` gives, for each second, whether
+    /// the guest is active and its CPU time in milliseconds.
     fn seconds_waited(boot_limit: u64, guest: impl Fn(u64) -> (bool, u64)) -> Result<u64, u64> {
         let mut deadline = BootDeadline::new(Duration::from_secs(boot_limit));
         let poll = |second| {

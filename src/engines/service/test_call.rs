@@ -1,4 +1,4 @@
-//! The request `TestCall`: calls a server's echo, on the route that its health check takes.
+//! The request `TestCall`: calls a server's echo test, on the same route as its health check.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ use crate::records::held;
 
 /// The maximum number of calls at once. Each holds two threads for up to half a minute.
 const MAX_CALLS: usize = 32;
-/// The pause before a copy gets its second call. Its media relay or database may start late.
+/// The pause before a test boot gets its second call. Its media relay or database may start late.
 const BOOT_PAUSE: Duration = Duration::from_secs(5);
 
 /// The servers that are being called.
@@ -48,7 +48,7 @@ impl Service {
         let made = match self.route_without_gateway(server, nic) {
             Some(inside) => call_by(&inside),
             None => call_by(&route).and_then(|first| {
-                // The guest may have looked for its gateway only now.
+                // The guest may have tried to resolve its gateway only during this call.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
                 let inside = if is_unanswered { self.route_without_gateway(server, nic) } else { None };
                 inside.as_ref().map_or(Ok(first), call_by)
@@ -67,7 +67,8 @@ impl Service {
         misses_gateway(&process, nic).then(|| route_inside(&process, Some(nic)))
     }
 
-    /// Calls the copy in a test boot; `None` if no call can be made, which fails no restore test.
+    /// Calls a server in a test boot; `None` if no call can be made, which does not fail a restore
+    /// test.
     pub(super) fn call_copy(
         &self,
         server: ServerId,

@@ -56,8 +56,8 @@ impl Service {
     }
 }
 
-/// Sends the requests to the carriers from outside the guest, whose root could otherwise hold the
-/// packets back.
+/// Sends the requests to the carriers from outside the guest, since the guest's root could
+/// otherwise block the packets.
 fn notify_carriers(
     server_dir: &ServerDir,
     definition: &RunConfig,

@@ -1,5 +1,5 @@
-//! Retries undoing what a snapshot has done to a guest until that succeeds: a machine's freeze, and
-//! the work of a container's hook.
+//! Undoes a snapshot's effects on a guest, and retries until that succeeds: it thaws a machine, or
+//! runs a container's snapshot hook with `after`.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -15,9 +15,10 @@ use crate::qemu::agent;
 use crate::records::held;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A shorter freeze is part of an ordinary snapshot.
+/// A freeze shorter than this is part of an ordinary snapshot.
 const USUAL_FREEZE: Duration = Duration::from_secs(10);
-/// The pause between two attempts is a tenth of the time since the first failure, and at most this.
+/// The maximum pause between two attempts. The pause is a tenth of the time since the first
+/// failure.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// The running servers in which something is still to be undone.

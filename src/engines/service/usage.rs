@@ -1,5 +1,5 @@
-//! Measures what a server uses, with a deadline. A measurement that misses it runs on, and the
-//! answer has the last values.
+//! Measures a server's resource usage, with a deadline. A measurement that misses the deadline
+//! continues in the background, and the previous values are returned.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -38,7 +38,8 @@ struct Meter {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Measured {
     pub(super) size: VolumeSize,
-    /// A container's data, or a machine's whole disk with the files beside it.
+    /// The bytes that count toward a quota: a container's data, or a machine's whole disk with the
+    /// files beside it.
     pub(super) for_quota: u64,
 }
 
@@ -58,7 +59,7 @@ impl Meters {
         Arc::clone(meters.entry(server).or_default())
     }
 
-    /// When a server's volume was last counted, and what was found.
+    /// When a server's volume was last measured, and the result.
     pub(super) fn last_size(&self, server: ServerId) -> Option<(Instant, Option<Measured>)> {
         let meter = self.of(server);
         let size = held(&meter.size);
@@ -105,7 +106,8 @@ impl Service {
         })
     }
 
-    /// Counts a server's volume now. A volume that is not there yet is left for the next time.
+    /// Measures a server's volume now. A volume that does not exist yet is skipped until the next
+    /// time.
     pub(super) fn count_size(&self, server: ServerId) {
         let size = self.measure_volume(server, &CallContext::default());
         if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {

@@ -45,8 +45,8 @@ impl Service {
         self.pools.usable().into_iter().find(has_it).map(|(pool, _)| pool)
     }
 
-    /// Records a volume that came with an adopted pool, once the cluster has named it as this
-    /// host's.
+    /// Records a volume that came with an adopted pool, once the cluster has assigned it to this
+    /// host.
     pub(super) fn record_found_volume(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         let found = self.epochs.pool_of(epoch_token.server).is_none().then(|| self.local_pool_with(epoch_token.server));
         found.flatten().map_or(Ok(()), |pool| self.epochs.record_found(epoch_token, pool))
@@ -92,7 +92,7 @@ impl Service {
         self.epochs.record_drop(epoch_token, &pool_name)
     }
 
-    /// Kills a server and forgets it. `give_up` deals with its data.
+    /// Kills a server and forgets it. The callback `give_up` disposes of its data.
     pub(super) fn vacate(
         &self,
         epoch_token: EpochToken,

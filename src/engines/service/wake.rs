@@ -1,4 +1,5 @@
-//! The request `Wake`: tells the peers of a server's earlier run that their connections are dead.
+//! The request `Wake`: notifies the peers of a server's earlier run that their connections are
+//! dead.
 
 use engine_protocol::{DeadConnection, RunConfig};
 use log_format::event::{EngineKind, Problem};

@@ -1,8 +1,8 @@
-//! Stops the servers whose leases have expired, so that none runs on two hosts after a takeover.
-//! It leaves alone those that the kernel unplugs.
+//! Stops the servers whose leases have expired, so that none runs on two hosts after a takeover. It
+//! skips servers that the kernel unplugs instead.
 //!
-//! It takes no lock of a server: a slow request could otherwise delay the stop beyond the grace
-//! period, after which another host starts the server.
+//! The watchdog takes no server's lock: a slow request could otherwise delay the stop beyond the
+//! grace period, after which another host starts the server.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Looks up files in a container that may run, and that may change its files and links meanwhile.
+//! Looks up files in a container that may be running, and changing its files and links meanwhile.
 //!
 //! The kernel resolves every path inside the container's root. All further work uses the descriptor
 //! of the lookup, so a link that is swapped afterwards has no effect.

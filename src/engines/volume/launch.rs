@@ -12,7 +12,7 @@ use crate::records;
 
 /// The name of the file in a volume that holds the launch settings.
 pub(crate) const FILE: &str = "launch.json";
-/// The file by which any container asks for what [`Launch::reports_sip`] gives.
+/// The marker file with which any container can turn on [`Launch::reports_sip`].
 pub(crate) const REPORTS_MARKER: &str = "/etc/palisade/sip-reports";
 pub(crate) const SIGTERM: i32 = 15;
 const SIGPWR: i32 = 30;

@@ -30,7 +30,7 @@ pub(crate) fn check(Password(password): &Password) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Sets the root password of a server from an image, and refuses the image's own one.
+/// Sets the root password of a server from an image. Refuses the image's own, public password.
 pub(crate) fn replace_public(root: &Root, password: &Password, context: &CallContext) -> Result<(), Problem> {
     if is_current(root, password, context)? {
         return Err(invalid("this root password is the image's own, which is public; choose another one"));
@@ -38,7 +38,7 @@ pub(crate) fn replace_public(root: &Root, password: &Password, context: &CallCon
     set(root, password, context)
 }
 
-/// Leaves root without any password that works.
+/// Disables root's password.
 pub(crate) fn disable(root: &Root) -> Result<(), Problem> {
     write_hash(root, NO_PASSWORD)
 }

@@ -108,8 +108,8 @@ impl Root {
         Ok(folder)
     }
 
-    /// Whether a folder's path leads through a link, and then to more than this many levels. In
-    /// that case the folder is made if needed.
+    /// Whether a folder's path contains a link, and resolves to a depth of more than `levels`. If
+    /// the path contains a link, the folder is created if needed.
     pub(crate) fn is_deeper_through_links(&self, path: &Path, levels: usize) -> io::Result<bool> {
         let flags = OFlags::PATH | OFlags::CLOEXEC;
         let plain = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
@@ -140,7 +140,7 @@ impl Root {
         Ok(ResolvedPath { path: records::path_of(&folder).join(name), _folder: folder })
     }
 
-    /// Like [`Self::resolve`], but removes what is at the path.
+    /// Resolves a path to a name in an open folder, and removes whatever has that name.
     pub(crate) fn resolve_and_remove(&self, path: &Path) -> io::Result<ResolvedPath> {
         let spot = self.resolve(path)?;
         records::remove(&spot.path)?;

@@ -1,6 +1,6 @@
 //! Reads the version of a guest's systemd.
 
-/// The version that the program systemd prints at a boot, or that of its library.
+/// Finds the version in a systemd binary: the one that it prints at boot, or that of its library.
 pub(crate) fn version_of(program: &[u8]) -> Option<u32> {
     let text = String::from_utf8_lossy(program.strip_prefix(b"\x7fELF")?);
     let after = ["libsystemd-shared-", "systemd "].into_iter().flat_map(|start| text.split(start).skip(1));

@@ -1,5 +1,5 @@
-//! Carries the messages of a live move, and the two connections of QEMU, in one session. The first
-//! byte of each data frame says which of them it belongs to.
+//! Multiplexes the messages of a live move and QEMU's two connections over one session. The first
+//! byte of each data frame names its channel.
 
 use std::io::{self, Read, Write};
 use std::net::Shutdown;
@@ -19,7 +19,7 @@ use crate::problem::{IoContext, failed};
 use crate::records::held;
 use crate::service::session::Session;
 
-/// A move is given up when nothing has come from the other side for this long.
+/// A move is aborted when nothing has arrived from the other side for this long.
 const SILENCE_LIMIT: Duration = Duration::from_secs(15);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a side that waits for a message checks whether it should give up.
@@ -35,7 +35,7 @@ const HEARTBEAT: u8 = 4;
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     Hardware(Box<Hardware>),
-    /// The file of the volume with this name begins.
+    /// Announces that the contents of the volume's file with this name follow.
     File(String),
     #[serde(skip)]
     Part(Vec<u8>),
@@ -43,14 +43,14 @@ pub(super) enum Message {
     Ready,
     Mirrored,
     Loaded,
-    /// The machine, which has stood still for this many milliseconds, may run at the target.
+    /// The target may run the machine, which has been paused for this many milliseconds.
     Go(u32),
 }
 
 pub(super) struct Link<'a> {
     session: &'a Session,
     messages: Mutex<mpsc::Receiver<Message>>,
-    /// The service's ends of QEMU's connections, with their first bytes.
+    /// The service's ends of QEMU's connections, each with the byte that names its channel.
     sockets: Mutex<Vec<(u8, UnixStream)>>,
     is_lost: AtomicBool,
 }
@@ -66,7 +66,7 @@ pub(super) fn unexpected_message() -> Problem {
     failed("the other host has sent a message out of turn")
 }
 
-/// Accepts the session, and runs `work` with its link. QEMU's connections end with it.
+/// Accepts the session, and runs `work` with its link. QEMU's connections are closed afterwards.
 pub(super) fn with_link<T>(
     session: &Session,
     work: impl FnOnce(&Link<'_>, &Pumps<'_, '_>) -> Result<T, Problem>,
@@ -89,14 +89,14 @@ pub(super) fn with_link<T>(
     let read = move || {
         let _lost = link.read_frames(&arrivals);
         link.is_lost.store(true, Ordering::SeqCst);
-        // QEMU must not wait for a connection that carries nothing more.
+        // Close the sockets, so that QEMU does not wait for data that will never come.
         link.close_sockets();
     };
     thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, beat);
         let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
         let result = started.failed_to("start a thread").and_then(|_| work(link, &Pumps(scope, link)));
-        // QEMU only sees that its connection has ended. The lost link is the cause.
+        // Report a lost link as the cause, since QEMU only sees that its connection was closed.
         let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
         drop(beats);
         session.shut_down(Shutdown::Read);
@@ -177,7 +177,7 @@ impl Link<'_> {
 }
 
 impl Pumps<'_, '_> {
-    /// Carries the connections for the disk and for the memory to the other side, and back.
+    /// Relays QEMU's disk and memory connections to the other side, in both directions.
     pub(super) fn start(&self, disk: UnixStream, memory: UnixStream) -> Result<(), Problem> {
         let Self(scope, link) = *self;
         for (channel, mut socket) in [(DISK, disk), (MEMORY, memory)] {

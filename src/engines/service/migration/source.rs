@@ -27,7 +27,7 @@ impl Service {
         let _volume = lock(LockKind::Volume)?;
         let _power = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        // The target would not know that it has to thaw the machine.
+        // Thaw the machine first, since the target would not know that it is frozen.
         agent::thaw_at(&server_dir)?;
         self.flush_image(epoch_token.server);
         let (hardware, volume) = self.describe_machine(epoch_token.server)?;
@@ -92,7 +92,7 @@ pub(in crate::service) fn take_back(server_dir: &ServerDir, epoch_token: EpochTo
     let path = Mark::HandedOver.path(server_dir);
     // A power cut may have left the file empty.
     if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < epoch_token.epoch) {
-        // The target may have written to the same disk, which the memory here would not match.
+        // The target may have written to the shared disk, so the memory here could be stale.
         if let Some(guest) = guest(server_dir) && is_in_shared_pool(server_dir) {
         guest.kill()?;
         }

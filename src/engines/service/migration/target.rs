@@ -22,7 +22,7 @@ use crate::service::session::Session;
 use crate::service::{Service, checks, guest, limits};
 use crate::stores::{DISK, parts_of};
 
-/// What a mark at the target holds: the move's epoch, and the milliseconds of the machine's pause.
+/// The contents of a [`Mark`] file at the target: the move's epoch, and the pause in milliseconds.
 type Arrival = (Epoch, u32);
 
 impl Service {
@@ -111,7 +111,7 @@ impl Service {
         link.send(&Message::Ready)?;
         let is_there = || guest(&server_dir).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
         link.expect(&Message::Mirrored, &is_there)?;
-        // What is written out now does not lengthen the machine's pause.
+        // Sync the disk now, so that writing it out does not lengthen the machine's pause.
         File::open(volume.join(DISK)).and_then(|file| file.sync_all()).failed_to("write the machine's disk")?;
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
@@ -134,8 +134,8 @@ impl Service {
             .map(|(_, millis)| millis))
     }
 
-    /// Settles the moves to this host that a killed service has left. Call it before any request is
-    /// served.
+    /// Finishes or undoes the incoming moves that a killed service has left. Call it before any
+    /// request is served.
     pub(in crate::service) fn settle_arrivals(&self) {
         for server_dir in self.server_dirs.all() {
             if let Err(problem) = self.settle_arrival(&server_dir) {

@@ -1,4 +1,5 @@
-//! Runs the hooks that bring addresses to this host, each until it succeeds.
+//! Runs the hooks that make a provider route an address to this host, and retries each until it
+//! succeeds.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,13 +20,13 @@ use crate::problem::{IoContext, failed, missing};
 use crate::process::since_boot;
 use crate::program;
 
-/// A provider may take a minute to switch an address.
+/// The timeout for a hook. A provider may take a minute to switch an address.
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// The maximum number of hooks that run at once.
 const MAX_RUNNING: usize = 64;
 /// The maximum number of characters of an error that are kept.
 const MAX_ERROR_CHARACTERS: usize = 1_000;
-/// The line with which a hook names its provider's limit, and the bytes in which it is looked for.
+/// The prefix of the line that states a hook's rate limit, and how many bytes are searched for it.
 const LIMIT_LINE: (&str, u64) = ("# palisade-requests-an-hour:", 4_096);
 
 pub(in crate::service) struct Hooks {
@@ -45,7 +46,7 @@ struct Attempts {
     result: Option<Result<(), String>>,
 }
 
-/// Ends the running hook, which must not fetch an address that has gone to another host meanwhile.
+/// Kills the running hook, which must not claim an address that has moved to another host.
 impl Drop for Attempts {
     fn drop(&mut self) {
         if let Some((_, context)) = &self.running {
@@ -96,7 +97,7 @@ impl Hooks {
         )))
     }
 
-    /// The limit of requests an hour that the head of a hook's file states.
+    /// The provider's limit of requests per hour, as stated at the top of the hook's file.
     pub(super) fn limit_of(&self, name: &str) -> Option<u32> {
         let mut head = Vec::new();
         fs::File::open(self.find(name).ok()?).ok()?.take(LIMIT_LINE.1).read_to_end(&mut head).ok()?;
@@ -123,8 +124,8 @@ impl Hooks {
         self.attempts.iter().filter_map(result).collect()
     }
 
-    /// Starts the hooks that are due for these claims, and ends the hooks of all other claims. The
-    /// address that has failed least often goes first; among equals, the first one.
+    /// Starts the hooks that are due for these claims, and kills the hooks of all other claims. The
+    /// address with the fewest failures goes first, and ties keep their order.
     pub(super) fn follow(&mut self, routing: &Routing, claims: &[&Claim]) {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
         let mut attempts = std::mem::take(&mut self.attempts);

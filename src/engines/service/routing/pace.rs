@@ -6,13 +6,13 @@ use std::time::Duration;
 /// While nothing fails, hooks start this far apart. A provider that refuses thus gets only one
 /// request.
 const SPACING: Duration = Duration::from_millis(250);
-/// The pause after a failure is half the time for which hooks have failed, within these bounds.
+/// The bounds of the pause after a failure, which is half as long as the hooks have been failing.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
 /// The longest pause before an address that has not been tried yet, since the failure may be
 /// specific to another address.
 const PAUSE_FOR_UNTRIED: Duration = Duration::from_secs(30);
 
-/// The runs of one hook on this host. Times are those since the boot.
+/// The pacing state of one hook on this host. Times are measured from the boot.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Pace {
     started_at: Option<Duration>,
@@ -21,7 +21,8 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// Whether a further run may start. `hosts` repeat the hook, this one included.
+    /// Whether another run may start. `hosts` is the number of hosts that retry the hook, including
+    /// this one.
     pub(super) fn allows(self, now: Duration, running: usize, hosts: u32, is_untried: bool) -> bool {
         let Some((first, last)) = self.failed else {
             return self.started_at.is_none_or(|at| at + SPACING <= now);
@@ -44,8 +45,8 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// The requests of one host for its addresses, and when the last is switched, if the provider
-    /// fails for the first `fault` seconds.
+    /// Simulates a provider that fails for the first `fault` seconds. Returns the number of
+    /// requests that one host makes, and the time at which its last address is switched.
     fn requests(addresses: usize, hosts: u32, fault: u64) -> (usize, u64) {
         let mut pace = Pace::default();
         let mut count = 0;
@@ -56,7 +57,7 @@ mod tests {
                 let has_succeeded = fault <= now.as_secs();
                 pace.start(now);
                 pace.end(now, has_succeeded);
-                count = count + 1;
+                count += 1;
                 left = left - usize::from(has_succeeded);
             }
             now += Duration::from_millis(50);

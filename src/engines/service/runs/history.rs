@@ -39,7 +39,7 @@ struct PastRun {
 }
 
 impl History {
-    /// Ends the present run, whose end was not asked for.
+    /// Records an unrequested exit of the current run.
     pub(super) fn end(&mut self, ended: Duration, cause: ExitCause, last_output: Vec<String>) {
         let began = self.run.take().map_or(ended, |run| run.began);
         self.endings.push(PastRun { began, ended, cause });
@@ -48,7 +48,7 @@ impl History {
         self.last_output = last_output;
     }
 
-    /// Replaces the present run, since the guest has rebooted.
+    /// Replaces the current run with `next` after the guest has rebooted.
     pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
         if self.run.is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP) {
             self.end(next.began, ExitCause::Reboot, last_output);

@@ -15,10 +15,10 @@ use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::qemu::events::{Event, Events};
 
-/// How often a machine without a socket for events is asked for its state.
+/// How often a machine without an event socket is polled for its state.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// A reset this soon after the start of a run is no reboot, since firmware resets a machine once
-/// more.
+/// A reset this soon after the start of a run does not count as a reboot, since the firmware resets
+/// a machine one extra time.
 const SAME_RESET: Duration = Duration::from_secs(1);
 
 /// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.

@@ -21,7 +21,7 @@ const MAX_PROGRAM_CHARACTERS: usize = 15;
 const MAX_RECORDS: usize = 16_384;
 /// The kernel's limit for one record.
 const RECORD_BYTES: usize = 8_192;
-/// A kill explains an ending that comes within this time.
+/// An OOM kill counts as the cause of an exit that follows within this time.
 const KILL_LASTS: Duration = Duration::from_secs(10);
 const SIGKILL: i32 = 9;
 
@@ -29,8 +29,8 @@ pub(super) struct OomKills {
     log: Option<File>,
     /// The latest kills, each with the time at which it was read.
     kills: VecDeque<(Duration, Victim)>,
-    /// The time and the program of each container's last kill, by the name of its cgroup. The kills
-    /// in one container displace none of another's.
+    /// The time and the program of each container's last kill, by the name of its cgroup. Many
+    /// kills in one container cannot push out another container's entry.
     last: BTreeMap<String, (Duration, String)>,
 }
 
@@ -42,7 +42,7 @@ enum Victim {
 }
 
 impl OomKills {
-    /// Follows the log from now on.
+    /// Opens the kernel's log at its end, so that only new records are read.
     pub(super) fn open() -> Self {
         let opened =
             File::options().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open("/dev/kmsg");
@@ -58,7 +58,8 @@ impl OomKills {
         let mut record = [0; RECORD_BYTES];
         for _ in 0..MAX_RECORDS {
             let length = match log.read(&mut record) {
-                // The kernel has overwritten records, and goes on with its oldest one.
+                // The kernel has overwritten unread records. Reading continues at its oldest
+                // record.
                 Err(error) if error.kind() == ErrorKind::BrokenPipe => continue,
                 Ok(0) | Err(_) => break,
                 Ok(length) => length,
@@ -77,7 +78,7 @@ impl OomKills {
         }
     }
 
-    /// The last kill in the container with this name. LXC may add a number to that of its cgroup.
+    /// The last kill in the container with this name. LXC may append a number to the cgroup's name.
     pub(super) fn last_in(&self, name: &str) -> Option<MemoryKills> {
         let of_container = self.last.range(name.to_owned()..).take_while(|(cgroup, _)| cgroup.starts_with(name));
         let (at, program) = of_container.map(|(_, kill)| kill).max()?;
@@ -85,8 +86,8 @@ impl OomKills {
         Some(MemoryKills { program: program.clone(), ago_millis })
     }
 
-    /// Whether lack of memory has ended the run of this process, in the server with this name. That
-    /// includes a shell as first process that passes on the kill of its program.
+    /// Whether an OOM kill has ended the run with this PID, in the server with this name. That
+    /// includes a first process that is a shell, and exits because its program was killed.
     pub(super) fn explains(&mut self, id: u32, name: &str, cause: ExitCause, ended: Duration) -> bool {
         self.read_new();
         let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
@@ -100,7 +101,7 @@ impl OomKills {
 /// Parses a record such as `3,712,9000,-;Out of memory: Killed process 40 (dd) …`.
 fn victim_in(record: &str) -> Option<Victim> {
     let (head, message) = record.split_once(';')?;
-    // Higher numbers are of messages that a program has written.
+    // Priorities of 8 and above belong to messages from user space, so ignore them.
     head.split(',').next()?.parse::<u32>().ok().filter(|priority| *priority < 8)?;
     if message.starts_with("oom-kill:") {
         // Only the first match counts, since a guest names the cgroups below its own.

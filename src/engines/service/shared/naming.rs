@@ -1,5 +1,5 @@
-//! Replaces the name of a shared pool in a request by that of its server's image, so that the
-//! handlers see an ordinary pool.
+//! Rewrites the name of a shared pool in a request to the name of the server's Ceph image, so that
+//! the handlers see an ordinary pool.
 
 use std::time::Duration;
 

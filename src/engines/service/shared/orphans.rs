@@ -1,4 +1,4 @@
-//! Clears up an image whose host was removed. Its server may run here meanwhile, from another pool.
+//! Cleans up a Ceph image whose host was removed. Its server may be running here from another pool.
 
 use engine_protocol::OrphanedImage;
 use log_format::event::{Problem, ProblemCode};
@@ -21,9 +21,9 @@ impl Service {
         }
     }
 
-    /// Returns whether the image has the wanted snapshot.
+    /// Cleans up the image, and returns whether it has the wanted snapshot.
     fn clear_image(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<bool, Problem> {
-        // The server's own locks stay free, so that a stalled Ceph holds up none of its copies.
+        // Leave the server's own locks free, so that a stalled Ceph blocks none of its copies.
         let server = wanted.epoch_token.server;
         let pool = self.pools.shared(&wanted.pool)?;
         let other_id = ServerId::new(server.get().map(|byte| !byte));
@@ -38,8 +38,8 @@ impl Service {
         pool.remove_if_empty(server, true).map(|()| is_kept)
     }
 
-    /// Takes a snapshot of an image on which nothing runs. The engine works in the folder of
-    /// another id, where it finds no running guest.
+    /// Takes a snapshot of an image that is not in use. The engine is given the folder of another
+    /// id, so that it finds no running guest.
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,
