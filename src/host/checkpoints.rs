@@ -23,27 +23,27 @@ use crate::panics;
 
 mod parts;
 
-/// The directory below the host's data.
+/// The name of the checkpoint directory within the host's data directory.
 const DIRECTORY: &str = "projections.sled";
-/// A new directory while it is filled, before it replaces the other one.
+/// The name of a new checkpoint directory while it is being written.
 const MAKING: &str = "projections.making";
-/// A directory that is being removed, so that a half removed one is never opened.
+/// The name of an old directory while it is being removed, so that a half removed one is never
+/// opened.
 const DISCARDED: &str = "projections.discarded";
-/// File that exists while the directory is opened and read at a start.
+/// A marker file that exists while a starting host opens and reads the directory.
 const MARK: &str = "projections.opening";
 /// Size of sled's cache: small, because checkpoints are written and read once.
 const CACHE_BYTES: u64 = 4 << 20;
 /// Maximum size of a value. A state is split into values that sled handles well.
 const CHUNK_BYTES: usize = 1 << 20;
-/// How often a locked database is retried. That takes a second in all, far longer than the start of
-/// a child process.
+/// How many times opening a locked database is retried. That takes a second in all, far longer than
+/// the start of a child process.
 const LOCK_TRIES: u32 = 50;
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 /// Why a checkpoint could not be written.
 #[derive(Debug, Error)]
 pub enum CheckpointsError {
-    /// The database failed.
     #[error("write a checkpoint")]
     Database(#[from] sled::Error),
     /// The state cannot be encoded.
@@ -52,7 +52,7 @@ pub enum CheckpointsError {
     /// A part of a state could not be written beside the database.
     #[error("write a part of a checkpoint into {}", path.display())]
     Part {
-        /// The directory.
+        /// The directory of the parts.
         path: PathBuf,
         #[source]
         source: std::io::Error,
@@ -60,7 +60,7 @@ pub enum CheckpointsError {
     /// A new directory could not replace the old one.
     #[error("replace the checkpoints by {}", path.display())]
     Replace {
-        /// The new directory.
+        /// The path of the new directory.
         path: PathBuf,
         #[source]
         source: std::io::Error,
@@ -148,14 +148,14 @@ impl Checkpoints {
         self.database = open_database(&self.path(DIRECTORY));
     }
 
-    /// Empties the directory and returns `self`.
     #[must_use]
     pub fn cleared(mut self) -> Self {
         self.clear();
         self
     }
 
-    /// The states on disk, or empty ones. Parts in `held` are shared instead of read.
+    /// Reads the projections' states from disk, or returns empty ones. Parts in `held` are already
+    /// in memory, and are shared instead of read.
     pub fn read(&self, held: &[Part]) -> Folded {
         Folded { model: self.restore(held), views: self.restore(held) }
     }
@@ -214,7 +214,7 @@ impl Checkpoints {
     }
 }
 
-/// The tree of a projection's version.
+/// The name of the sled tree for one version of a projection.
 fn tree_of(name: &str, version: u32) -> String {
     format!("{name}@{version}")
 }
@@ -222,7 +222,8 @@ fn tree_of(name: &str, version: u32) -> String {
 /// Opens a database; `None` if that fails. A database that this process has just closed may stay
 /// locked for a moment: a child process inherits open files until it runs its program.
 fn open_database(path: &Path) -> Option<sled::Db> {
-    // Each of sled's own flushes would empty the disk's cache, and all writers on that disk would wait.
+    // Turn sled's periodic flushes off. Each would empty the disk's cache, and all writers on that
+    // disk would wait.
     let config = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None);
     let open = || {
         let mut opened = config.open();
@@ -237,7 +238,7 @@ fn open_database(path: &Path) -> Option<sled::Db> {
     };
     match panics::contain(open) {
         Ok(Ok(database)) => {
-            // sled creates its files with the umask.
+            // Make the directory private, since sled creates its files according to the umask.
             if let Err(error) = std::fs::set_permissions(path, PermissionsExt::from_mode(0o700)) {
                 tracing::warn!(%error, "cannot close the checkpoints to other users");
             }
@@ -254,7 +255,7 @@ fn open_database(path: &Path) -> Option<sled::Db> {
     }
 }
 
-/// Whether sled could not lock its file; it has no kind of error for that.
+/// Whether sled could not lock its file. sled has no error kind for that.
 fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(source) if source.to_string().contains("could not acquire lock"))
 }

@@ -47,8 +47,8 @@ pub(crate) fn networks(exempt: &ExemptNetworks) -> BTreeSet<IpNet> {
     exempt.keys().copied().collect()
 }
 
-/// The smallest exempt network that contains an address. A session is temporary, so any other
-/// reason takes precedence over it.
+/// Finds the smallest exempt network that contains an address. An exemption for a session is
+/// temporary, so any other reason takes precedence.
 pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptReason)> {
     let holding = exempt.iter().filter(|(network, _)| network.contains(&address));
     let order =
@@ -74,8 +74,8 @@ pub(crate) fn connected() -> BTreeSet<IpNet> {
     connected4(&table).take(MAX_FOUND).collect()
 }
 
-/// Routes of `/proc/net/route` without a gateway: destination, gateway, and the mask in the eighth
-/// column.
+/// Parses the routes without a gateway from `/proc/net/route`. It reads the destination, the
+/// gateway, and the mask in the eighth column.
 fn connected4(table: &str) -> impl Iterator<Item = IpNet> {
     table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().take(8).collect();
@@ -88,7 +88,8 @@ fn connected4(table: &str) -> impl Iterator<Item = IpNet> {
     })
 }
 
-/// Default gateways of `/proc/net/ipv6_route`: 32 hexadecimal digits each.
+/// Parses the default gateways from `/proc/net/ipv6_route`, where an address has 32 hexadecimal
+/// digits.
 fn gateways6(table: &str) -> impl Iterator<Item = IpAddr> {
     table.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().take(5).collect();

@@ -9,7 +9,7 @@ use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 /// The name of Tokio's blocking threads. The task that waits for their work gets its panic as an
 /// error.
 pub(crate) const BLOCKING_THREAD: &str = "job";
-/// Characters kept of a panic's message, which may quote its input.
+/// The most characters that are kept of a panic's message, which may quote its input.
 const MAX_MESSAGE: usize = 300;
 
 thread_local! {
@@ -17,7 +17,7 @@ thread_local! {
     static MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// Makes every panic abort the process, except those that cost one piece of input.
+/// Makes every panic abort the process, except panics that affect only one piece of input.
 pub fn abort_on_panic() {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {

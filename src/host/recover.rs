@@ -39,7 +39,6 @@ pub enum RecoverError {
 /// Why a recovery is refused.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum Refusal {
-    /// The host is running.
     #[error("{} is in use: stop the host first", .0.display())]
     Running(PathBuf),
     #[error(
@@ -51,7 +50,6 @@ pub enum Refusal {
         /// Number of hosts in the log.
         members: usize,
     },
-    /// Nothing is damaged.
     #[error("the log is not damaged, so there is no loss to accept")]
     NotDamaged,
     #[error(
@@ -59,10 +57,9 @@ pub enum Refusal {
          if all others are gone, add --accept-tail-loss, which cuts off the log from there on"
     )]
     Damaged(String),
-    /// The host was removed from the cluster.
     #[error("host {0} was removed from the cluster, so it cannot continue that cluster")]
     Removed(HostId),
-    /// The host cannot take the state of another cluster.
+    /// The state of another cluster cannot be restored on this host.
     #[error("{0}")]
     Unfit(String),
 }
@@ -106,7 +103,7 @@ impl From<DiskError> for RecoverError {
     }
 }
 
-/// The same path with a suffix.
+/// Appends a suffix to a path.
 fn beside(path: &Path, behind: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(behind);

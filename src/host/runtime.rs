@@ -87,9 +87,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const FREE_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a stopping host checks whether another host leads.
 const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The maximum number of these checks. They take one second, less than an election.
+/// How many times a stopping host checks for a new leader. The checks take one second in all, less
+/// than an election.
 const HAND_OVER_POLLS: u32 = 20;
-/// How long the API may take to end its answers when the process stops.
+/// How long the API may take to finish its responses when the process stops.
 const DRAIN: Duration = Duration::from_secs(3);
 
 /// Runs this host until a signal ends it. `announce` is called with the console's address and
@@ -135,8 +136,8 @@ pub fn run(
     stopped.and(ended)
 }
 
-/// Tokio starts its worker threads first. All later threads run blocking work, and are named for
-/// that.
+/// Builds the Tokio runtime. Tokio starts its worker threads first, so all later threads run
+/// blocking work and get the name for that.
 fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
     let name =
@@ -150,7 +151,7 @@ pub fn work(arguments: &[String]) -> anyhow::Result<()> {
     let is_closed =
         |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
     match run_worker(arguments) {
-        // The host has closed the channel, and needs this worker no more.
+        // The host has closed the channel because it no longer needs this worker.
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
         ended => ended,
     }
@@ -213,7 +214,7 @@ impl Host {
         }
     }
 
-    /// Another host that could lead, if this one does.
+    /// If this host is the leader, returns another host that could take over.
     fn successor(&self) -> Option<HostId> {
         let overview = self.handle.overview().clone().filter(|overview| overview.leader == Some(overview.host))?;
         let views = self.handle.views();

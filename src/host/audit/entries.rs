@@ -31,7 +31,7 @@ impl Entries {
         Self { open: None, closed: LogIndex::new(0), values, keys: BTreeMap::new() }
     }
 
-    /// Takes the next event. `seals` are the hashes of the file's seals so far.
+    /// Adds the next event to the open entry. `seals` are the hashes of the file's seals so far.
     pub(super) fn take_event(
         &mut self,
         line: &EventLine,
@@ -66,8 +66,8 @@ impl Entries {
         Ok(())
     }
 
-    /// Ends the open entry with its record. No event names the host that took a request, so only
-    /// the file's digest covers that column.
+    /// Checks the open entry against its record, and closes the entry. No event names the host that
+    /// received a request, so only the file's digest covers that column.
     pub(super) fn take_record(&mut self, given: Value, sealed: LogIndex) -> Result<(), &'static str> {
         let record = self.close().ok_or("the record has no events: some were removed")?;
         let text = |pointer| given.pointer(pointer).and_then(Value::as_str).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Writes exports.
+//! Writes an export of the audit log, in either format.
 
 use std::io::Write;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub struct Exported {
     /// The number of seals in the file.
     pub chapters: u64,
     pub events: u64,
-    /// The last entry under a seal.
+    /// The last entry that a seal covers.
     pub sealed: LogIndex,
 }
 
@@ -71,12 +71,12 @@ pub fn prove<D: Disk>(
     file.end()
 }
 
-/// Turns a query's times into entries at the ends of chapters.
+/// Converts a query's times to a range of entries, rounded to whole chapters.
 fn range(log: &impl Log, query: &Query) -> ExportOptions {
     let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
     let over = end(seals.clone().take_while(|seal| seal.last_accepted < query.filter.since).last());
-    // The records of a lost cluster lie in the entries before the recovery.
+    // The records of a lost cluster are stored in the entries before the recovery.
     let until = match query.filter.until.map(|time| time.max(query.filter.recovered_at)) {
         Some(time) if seals.clone().any(|seal| time <= seal.last_accepted) => {
             end(seals.take_while(|seal| seal.first_accepted <= time).last())
@@ -162,7 +162,7 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         Ok(())
     }
 
-    /// Writes a span's events, and each entry's record behind them.
+    /// Writes a span's events. Each entry's audit record follows its events.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
         log.each(span, EventFilter::Permanent, |split, (index, mut envelope)| {
@@ -180,7 +180,8 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         })
     }
 
-    /// Writes the hash that stands for erased events of class `Control`, where they begin.
+    /// Writes the hash that replaces a run of erased events of class `Control`, at the start of
+    /// that run.
     fn expired(&mut self, subtree: Option<Subtree>) -> anyhow::Result<()> {
         subtree
             .map_or(Ok(()), |Subtree { height, root }| self.line(&Line::Expired { height, root: hex(&root) }))

@@ -14,37 +14,36 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-/// The format with the sealed events of one class.
+/// The number of the export format that has the sealed events of one class.
 pub(super) const ONE_CLASS: u32 = 1;
-/// The format with audit records.
+/// The number of the export format that has audit records.
 pub(super) const WITH_RECORDS: u32 = 2;
-/// Bytes of an erasable event's salt.
+/// The length in bytes of an erasable event's salt.
 const SALT: usize = 16;
 
-/// A line of the file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
 pub(super) enum Line {
-    /// The contents of the file.
+    /// The first line, which describes what the file contains.
     Export { format: u32, cluster: String, class: String, from: u64, until: u64 },
-    /// A chapter, in order from the first.
+    /// The seal of a chapter. Seals appear in order, beginning with the first chapter.
     Seal { chapter: u64, hash: String, bytes: String },
     /// An event of the chapter whose seal came last.
     Event(Box<EventLine>),
     /// The chapter's events of this class are erased.
     Erased { chapter: u64 },
-    /// The root of a subtree of erased events of class `Control`, in their place.
+    /// Replaces erased events of class `Control` with the root of their hash subtree.
     Expired { height: u8, root: String },
     /// A host's signature of a seal, and the key that the host announced in the log.
     Witness { chapter: u64, host: u64, key: String, signature: String },
     /// The audit record of the events before it.
     Record(Value),
-    /// No seal covers the events that follow. The log is sealed up to `after` and ends at `upto`;
-    /// the host knows that a majority has it up to `committed`.
+    /// No seal covers the events that follow. The log is sealed up to `after` and ends at `upto`.
+    /// The host knows that a majority has stored it up to `committed`.
     Unsealed { after: u64, committed: u64, upto: u64 },
     /// The hash of all earlier lines, signed if the host's key was available.
     Digest { sha256: String, key: Option<String>, signature: Option<String> },
-    /// The end, with the totals.
+    /// The last line, with the totals.
     End { chapters: u64, events: u64 },
 }
 
@@ -65,8 +64,8 @@ impl Line {
 pub(super) struct LineDigest(Sha256);
 
 impl LineDigest {
-    /// Starts with a prefix that differs from a seal's, so the signature of a file is never that of
-    /// a seal.
+    /// Starts the hash with a prefix that differs from a seal's, so that a file's signature cannot
+    /// pass for a seal's.
     pub(super) fn new() -> Self {
         Self(Sha256::new_with_prefix("palisade audit export\n"))
     }
@@ -107,11 +106,10 @@ pub(super) struct EventLine {
 /// What to export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExportOptions {
-    /// Events of this class.
     pub class: Class,
-    /// From the chapter with this entry on.
+    /// The export begins with the chapter that contains this entry.
     pub from: LogIndex,
-    /// Up to the chapter with this entry.
+    /// The export ends with the chapter that contains this entry.
     pub until: LogIndex,
 }
 
@@ -163,7 +161,8 @@ impl EventLine {
         Ok((Self { index: part.index.get(), ordinal: part.ordinal, ..line }, event))
     }
 
-    /// The line with `shown` in place of the stored event, whose hash keeps the seal's tree whole.
+    /// Replaces the stored event with `shown`. The line keeps the stored event's hash, so that the
+    /// seal's tree can still be verified.
     fn redacted(self, part: &EventPart<'_>, stored: &[u8], shown: &Event) -> anyhow::Result<Self> {
         // The salt is zeroed, since with it a reader could test guesses of the text against the
         // hash.
@@ -182,7 +181,8 @@ impl EventLine {
         self.leaf.is_some()
     }
 
-    /// The line of an event that expires, as if it were stored in the class of its kind.
+    /// Marks the line of an expiring event as not sealed, and removes the salt from its payload, as
+    /// if it were stored in the class of its kind.
     pub(super) fn unproven(self) -> Self {
         let unsalted = self.payload.get(2 * SALT..).unwrap_or_default().to_owned();
         Self { payload: unsalted, sealed: Some(false), ..self }
@@ -212,8 +212,8 @@ impl EventLine {
         Some((line, event))
     }
 
-    /// The event, its class and its leaf in the hash tree, if all columns agree with the payload.
-    /// `is_erasable`: the export is of that class.
+    /// Returns the event, its class and its leaf in the hash tree, if all columns agree with the
+    /// payload. `is_erasable` says whether the exported class is erasable.
     pub(super) fn checked(&self, is_erasable: bool) -> Option<(Event, Class, Hash)> {
         let kind = Kind::ALL.into_iter().find(|kind| kind.name() == self.kind)?;
         let payload = unhex(&self.payload)?;

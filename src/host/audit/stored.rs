@@ -19,7 +19,7 @@ use projections::audit::{Entry, Log, Span};
 /// The key with which a host signs seals, in its data directory.
 const WITNESS_KEY: &str = "tls/witness.key";
 
-/// Which events are read. The others are passed on as erased.
+/// Selects the events to read. All other events are treated as erased.
 #[derive(Clone, Copy)]
 pub(super) enum EventFilter {
     /// All events that never expire. An export proves these.
@@ -94,14 +94,14 @@ impl<'a, D: Disk + Clone> StoredLog<'a, D> {
 }
 
 impl<D: Disk> StoredLog<'_, D> {
-    /// The host's key; a copy of its directory may lack it.
+    /// Loads the host's key for signing seals. A copy of the data directory may lack the key.
     pub(super) fn key(&self) -> Option<WitnessKey> {
         let mut seed = [0; 32];
         self.disk.open(&self.data.join(WITNESS_KEY), Access::Read).ok()?.read_at(0, &mut seed).ok()?;
         WitnessKey::from_seed(&seed)
     }
 
-    /// Passes on all entries with events of some kinds that never expire.
+    /// Visits every entry that has permanent events of the selected kinds.
     pub fn each_of_kinds(
         &self,
         is_wanted: fn(Kind) -> bool,
@@ -130,7 +130,7 @@ impl<D: Disk> StoredLog<'_, D> {
         Ok(entries)
     }
 
-    /// Passes on the entries of a span that have wanted events, as bytes and decoded.
+    /// Visits the entries of a span that have wanted events, both as bytes and decoded.
     pub(super) fn each(
         &self,
         span: &Span<'_>, event_filter: EventFilter,

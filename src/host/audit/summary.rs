@@ -1,4 +1,4 @@
-//! What an export must know of the whole log before it writes its first line.
+//! Collects the facts about the whole log that an export needs before it writes its first line.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub struct LogSummary {
     pub hosts: HostsView,
     /// How long audit records are kept; `None`: for ever.
     pub days: Option<u32>,
-    /// When the cluster got the state of a lost one; zero if it never did.
+    /// When this cluster was recovered from the state of a lost cluster; zero if it never was.
     pub recovered_at: Timestamp,
     /// The hosts' newest keys.
     pub(super) keys: BTreeMap<HostId, [u8; 32]>,

@@ -139,8 +139,8 @@ fn disk() -> MemoryDisk {
     disk_of([OURS, OURS], changed())
 }
 
-/// Like [`disk`], but each chapter is sealed for its own cluster, and the second begins with this
-/// event.
+/// Builds the same log as [`disk`], but with a cluster id for each chapter's seal, and with
+/// `second` as the first event of the second chapter.
 fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let disk = MemoryDisk::new();
     let identity = WalIdentity { cluster: clusters[1], host: HOST, incarnation: Incarnation::new(1) };
@@ -151,7 +151,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     };
     let members = ConfState::new([HOST], []);
     let mut wal = Wal::create(Arc::new(disk.clone()), Path::new(DATA), setup, members.clone()).unwrap();
-    // Changes by people alternate with reports of sensors.
+    // Changes by users alternate with reports of sensors.
     let event = |index| match index {
         7 => second.clone(),
         _ if index % 2 == 0 => auth_failures(),

@@ -27,51 +27,54 @@ const NO_PROOF: &str = "these are records without their proof; take the file of 
 /// What a valid export proves.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Verified {
-    /// The cluster, in hexadecimal digits.
+    /// The cluster's id, in hexadecimal digits.
     pub cluster: String,
-    /// The clusters before it, each of which continued as the next one after a forced recovery.
+    /// The ids of earlier clusters, each of which continued as the next one after a forced
+    /// recovery.
     pub earlier: Vec<String>,
     pub class: String,
-    /// Seals in an unbroken chain from the first.
+    /// The number of seals, which form an unbroken chain from the first chapter.
     pub chapters: u64,
-    /// Events, each proven by its chapter's seal. No event of these chapters is missing.
+    /// The number of events that their chapter's seal proves. No event of these chapters is
+    /// missing.
     pub events: u64,
-    /// Chapters whose events of this class are erased.
+    /// The number of chapters whose events of the exported class are erased.
     pub erased: u64,
-    /// Events of class `Control` of which the file has only hashes.
+    /// The number of events of class `Control` of which the file has only hashes.
     pub expired: u64,
-    /// Events that expire, which an export of class `Control` lists without proof.
+    /// The number of expiring events, which an export of class `Control` lists without proof.
     pub unproven: u64,
-    /// Events with a hidden text. A seal proves that an event stands there, but not what it says.
+    /// The number of events with a redacted text. A seal proves that such an event exists, but not
+    /// what it says.
     pub redacted: u64,
-    /// The entries of the first of these events, each once.
+    /// The first entries that have redacted events, at most `MAX_REDACTED`.
     pub redacted_entries: BTreeSet<u64>,
-    /// Valid signatures.
+    /// The number of valid signatures of seals.
     pub witnessed: u64,
-    /// The keys that signed, in hexadecimal digits, by host as the file claims.
+    /// The signing keys in hexadecimal digits, grouped by the host that the file claims for each.
     pub keys: BTreeMap<u64, Vec<String>>,
     /// All seals' hashes, in hexadecimal digits, in order.
     pub seals: Vec<String>,
-    /// The last entry under a seal.
+    /// The last entry that a seal covers.
     pub sealed: u64,
-    /// When the last command under a seal was accepted.
+    /// When the last sealed command was accepted.
     pub sealed_at: Timestamp,
     /// The first and the last entry that were asked for.
     pub range: (u64, u64),
-    /// Audit records, each of which says what its events say.
+    /// The number of audit records. Each agrees with its events.
     pub records: u64,
-    /// What follows the last seal; `None` in an export of one class.
+    /// The unsealed end of the log; `None` in an export of one class.
     pub recent: Option<Recent>,
     /// The key that signed the whole file.
     pub signer: Option<Signer>,
 }
 
-/// The end of the log, which only the file's digest covers.
+/// The unsealed end of the log, which only the file's digest covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Recent {
-    /// Its events in the file.
+    /// The number of unsealed events in the file.
     pub events: u64,
-    /// Its records in the file.
+    /// The number of unsealed audit records in the file.
     pub records: u64,
     /// The last entry that the host knew to be committed.
     pub committed: u64,
@@ -82,9 +85,9 @@ pub struct Recent {
 /// The key that signed a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signer {
-    /// In hexadecimal digits.
+    /// The public key, in hexadecimal digits.
     pub key: String,
-    /// The host that announced it, if that event is in the file.
+    /// The host that announced the key, if that event is in the file.
     pub host: Option<u64>,
 }
 
@@ -98,21 +101,19 @@ pub enum AuditError {
         #[source]
         source: std::io::Error,
     },
-    /// A line is wrong.
     #[error("line {line}: {what}")]
     Wrong {
         line: u64,
         what: String,
     },
-    /// It ends too early.
+    /// The file is truncated.
     #[error("the file ends after line {line} without its last line: a part is missing")]
     Cut {
-        /// The last line.
+        /// The number of the last line.
         line: u64,
     },
 }
 
-/// Verifies an export.
 pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified, AuditError> {
     let mut file = text_file::stream(file);
     let mut reader = Reader::new(check);
@@ -155,7 +156,7 @@ struct Reader<'a> {
     trees: BTreeMap<Class, Tree>,
     /// `None` in an export of one class.
     entries: Option<Entries>,
-    /// `None` once the file has stated it.
+    /// The hash of the lines so far; `None` after the file's digest line.
     digest: Option<LineDigest>,
     last: Option<(u64, u16)>,
     /// A cluster that ended before this chapter, until the chapter's event of that recovery is
@@ -279,7 +280,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// The chapter's events must be all that were sealed.
+    /// Checks that the file has exactly the events that the chapter's seal covers.
     fn finish_chapter(&self) -> Result<(), &'static str> {
         let wanted = self.wanted.ok_or("the first line is missing")?;
         let Some(seal) = self.seal.as_ref().filter(|seal| wanted.touches(seal)) else {

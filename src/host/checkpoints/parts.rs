@@ -1,5 +1,6 @@
-//! Parts of states that never change. Each is a file beside the database, because the database
-//! would copy it again and again. A file counts only if its checksum and its name are right.
+//! Stores the immutable parts of the projections' states. Each part is a file beside the database,
+//! because the database would copy it again and again. A file is used only if its checksum and its
+//! name are right.
 
 #![expect(clippy::disallowed_methods, reason = "this shell owns the directory of checkpoints")]
 

@@ -13,7 +13,7 @@ use projections::decide::{Caller, Command, CommandBody, Decision, decide};
 
 use super::*;
 
-/// Some blocked addresses.
+/// Builds projections with this many blocked addresses.
 fn folded(blocks: u32) -> Folded {
     let mut folded = Folded::default();
     for number in 1..=blocks {
@@ -103,20 +103,20 @@ fn a_new_directory_holds_nothing_of_the_old_one() {
     let data = Scratch::new("renewed");
     let (mut checkpoints, _) = Checkpoints::open(&data.0);
     checkpoints.save(&folded(2_000)).expect("it is written");
-    assert!(holds(&data.0, 1_500));
-    // Left by an interrupted attempt.
+    assert!(contains_block(&data.0, 1_500));
+    // Simulate the leftover of an interrupted attempt.
     fs::create_dir(data.0.join(MAKING)).expect("a directory");
     fs::write(data.0.join(MAKING).join("db"), b"half").expect("a file");
     checkpoints.save(&folded(3)).expect("it is written");
     assert!(same(&checkpoints.read(&[]), &folded(3)));
-    assert!(!holds(&data.0, 1_500));
+    assert!(!contains_block(&data.0, 1_500));
     assert!(!data.0.join(DISCARDED).exists() && !data.0.join(MAKING).exists());
     checkpoints.save(&folded(4)).expect("the new one is open");
     drop(checkpoints);
     assert!(same(&Checkpoints::open(&data.0).1, &folded(4)));
 }
 
-/// Folds entries of a thousand attacks each; the line of each attack says the number of its entry.
+/// Folds entries of a thousand attacks each. Each attack's line contains the number of its entry.
 fn see_attacks(folded: &mut Folded, entries: u32) {
     for _ in 0..entries {
         let index = folded.views.applied().next();
@@ -196,27 +196,27 @@ fn erased_attacks_are_in_no_file() {
     let (mut checkpoints, mut folded) = Checkpoints::open(&data.0);
     see_attacks(&mut folded, 70);
     checkpoints.save(&folded).expect("it is written");
-    assert!(says(&data.0, "canary 20;") && says(&data.0, "canary 60;"));
+    assert!(contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
     let cut = RetentionCut { chapter: ChapterNumber::new(1), last: LogIndex::new(20), by: Actor::System };
     fold_events(&mut folded, vec![Event::Chapter(ChapterEvent::Erased(cut))]);
     checkpoints.save(&folded).expect("it is written");
-    assert!(!says(&data.0, "canary 20;") && says(&data.0, "canary 60;"));
+    assert!(!contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
     drop(checkpoints);
     assert!(same(&Checkpoints::open(&data.0).1, &folded));
 }
 
 /// Whether any file below the directory contains this text.
-fn says(directory: &Path, text: &str) -> bool {
+fn contains_text(directory: &Path, text: &str) -> bool {
     fs::read_dir(directory).expect("a directory").map(|file| file.expect("a file").path()).any(|path| {
         if path.is_dir() {
-            return says(&path, text);
+            return contains_text(&path, text);
         }
         memchr::memmem::find(&fs::read(path).expect("a file"), text.as_bytes()).is_some()
     })
 }
 
 /// Whether the checkpoints' file names the address of this block.
-fn holds(data: &Path, block: u32) -> bool {
+fn contains_block(data: &Path, block: u32) -> bool {
     let address = (0x5000_0000 + block).to_be_bytes();
     let bytes = fs::read(data.join(DIRECTORY).join("db")).expect("sled's file");
     bytes.windows(address.len()).any(|found| found == address)

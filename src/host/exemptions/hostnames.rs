@@ -15,7 +15,7 @@ use log_format::time::Timestamp;
 const MAX_ADDRESSES: usize = 32;
 /// How long an answer stays valid after it was last given: long enough to repair a resolver, and
 /// short enough that an address which the name no longer has does not stay exempt.
-const KEPT: Duration = Duration::from_secs(24 * 3_600);
+const ANSWER_LIFETIME: Duration = Duration::from_secs(24 * 3_600);
 
 /// The last good answer for each name that has one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -35,13 +35,13 @@ impl Names {
             let mut words = line.split_whitespace();
             let name = words.next().filter(|name| names.contains(*name))?;
             let at = Timestamp::from_seconds(words.next()?.parse().ok()?);
-            let addresses = good(words.filter_map(|word| word.parse().ok()));
+            let addresses = usable_addresses(words.filter_map(|word| word.parse().ok()));
             (!addresses.is_empty()).then(|| (name.to_owned(), Answer { addresses, at }))
         };
         Self(text.lines().filter_map(answer).collect())
     }
 
-    /// The text that [`read`](Self::read) parses.
+    /// Serialises the answers in the format that [`read`](Self::read) parses.
     pub(crate) fn write(&self) -> String {
         let line = |(name, answer): (&String, &Answer)| {
             let addresses: String = answer.addresses.iter().map(|address| format!(" {address}")).collect();
@@ -57,7 +57,7 @@ impl Names {
         addresses: impl Iterator<Item = IpAddr>,
         now: Timestamp,
     ) -> bool {
-        let addresses = good(addresses);
+        let addresses = usable_addresses(addresses);
         let is_good = !addresses.is_empty();
         if is_good {
             self.0.insert(name.to_owned(), Answer { addresses, at: now });
@@ -67,14 +67,14 @@ impl Names {
 
     /// The addresses that are still valid, each with its name.
     pub(crate) fn addresses(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, &str)> {
-        let holding = self.0.iter().filter(move |(_, answer)| now.since(answer.at) < KEPT);
+        let holding = self.0.iter().filter(move |(_, answer)| now.since(answer.at) < ANSWER_LIFETIME);
         holding.flat_map(|(name, answer)| answer.addresses.iter().map(|address| (*address, name.as_str())))
     }
 }
 
 /// Keeps the addresses that a packet from another machine can come from. Some resolvers answer
 /// `0.0.0.0` and the like for a name that they refuse.
-fn good(addresses: impl Iterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
+fn usable_addresses(addresses: impl Iterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
     addresses
         .map(projections::canonical)
         .filter(|address| !(address.is_unspecified() || address.is_loopback() || address.is_multicast()))

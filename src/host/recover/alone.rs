@@ -47,11 +47,11 @@ use crate::shared_files;
 
 /// Suffix of an unfinished data directory. The next attempt removes it.
 const MAKING: &str = ".recovering";
-/// Hexadecimal digits of the new cluster's id in the names of its files.
+/// How many hexadecimal digits of the new cluster's id go into the names of its files.
 const MARK: usize = 8;
-/// Bytes of entries copied at once.
+/// How many bytes of log entries are copied at once.
 const CHUNK: u64 = 1 << 20;
-/// Observations copied at once.
+/// How many spooled observations are copied at once.
 const RECORDS: usize = 256;
 /// Small files that are copied: the host's identity, its panic-open switch, the addresses of names
 /// in its configuration, the token for monitoring, and the pending direct alerts.
@@ -68,9 +68,7 @@ const OWN_FILES: [&str; 7] = [
 /// The result of a forced recovery.
 #[derive(Debug)]
 pub struct Forced {
-    /// The cluster before.
     pub previous: ClusterId,
-    /// The new cluster.
     pub cluster: ClusterId,
     pub host: HostId,
     /// The last entry of the old cluster that is kept.
@@ -81,20 +79,16 @@ pub struct Forced {
     pub written: LogIndex,
     /// The entry up to which the attacks are gone, because the newest saved states were lost.
     pub attacks_lost_upto: Option<LogIndex>,
-    /// The hosts that were removed.
     pub removed: Vec<HostId>,
-    /// The new data directory.
     pub data: PathBuf,
-    /// The old data directory.
     pub old_data: PathBuf,
     /// A copy of the old configuration.
     pub old_configuration: PathBuf,
-    /// The new authority's key.
+    /// The path of the new CA's key.
     pub ca_key: PathBuf,
 }
 
-/// Makes a new cluster of the stopped host with this configuration, and switches the configuration
-/// to it.
+/// Turns the stopped host into a new cluster, and rewrites its configuration file for that cluster.
 pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let read = || {
         config::text_file::read_toml(configuration)
@@ -106,11 +100,11 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let mark: String = cluster.to_string().chars().take(MARK).collect();
     let new_text = text_for(&config, &text, cluster, &mark)?;
     let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
-    // The data is kept, so the incarnation stays the one that the log knows.
+    // The data is kept, so the host keeps the incarnation that the log has recorded.
     let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
     let identity =
         |config: &Config| WalIdentity { cluster: config.cluster.id, host: config.host, incarnation };
-    // Holds the directory's lock until the new configuration is in place.
+    // The open WAL keeps the directory locked until the new configuration is in place.
     let (wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity(&config)))?;
     let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
     let making = beside(&config.data, MAKING);
@@ -147,8 +141,8 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     })
 }
 
-/// The configuration of the new cluster. The host keeps its engine service and its pools, although
-/// its data directory gets another name.
+/// Builds the text of the new cluster's configuration. The host keeps its engine service and its
+/// pools, although its data directory gets another name.
 fn text_for(old: &Config, text: &str, cluster: ClusterId, mark: &str) -> anyhow::Result<String> {
     let text = rewrite::for_another_cluster(text, cluster, mark)?;
     if !old.engines.exists() || config::parse(&old.file, &text)?.engines == old.engines {
@@ -207,8 +201,9 @@ impl NewDataDirectory<'_> {
         others
     }
 
-    /// Links the chapters, because their files never change. Chapters after the end of the log are
-    /// left out: the host was still fetching them when it stopped.
+    /// Hard-links the chapters into the new directory, which is safe because their files never
+    /// change. Chapters after the end of the log are left out: the host was still fetching them
+    /// when it stopped.
     fn link_chapters(&self, last: LogIndex) -> anyhow::Result<()> {
         let chapters = chapter::directory(self.data);
         StdDisk.create_dir(&chapters)?;
@@ -223,7 +218,8 @@ impl NewDataDirectory<'_> {
         Ok(StdDisk.sync_dir(&chapters)?)
     }
 
-    /// Links the saved states, because their files never change either.
+    /// Hard-links the saved states into the new directory, which is safe because their files never
+    /// change.
     fn link_states(&self, last: LogIndex) -> anyhow::Result<()> {
         let states = log_format::state::directory(self.data);
         StdDisk.create_dir(&states)?;
@@ -245,7 +241,7 @@ impl NewDataDirectory<'_> {
         node::state::go_on_from(&history, &header, &replayed)
     }
 
-    /// Links files that the log names, because no other host has them any more.
+    /// Hard-links a folder of files that the log refers to. No other host has these files any more.
     fn link_folder(&self, folder: &str) -> anyhow::Result<()> {
         let [from, to] = [self.old, self.data].map(|data| data.join(folder));
         if !from.exists() {
@@ -258,7 +254,8 @@ impl NewDataDirectory<'_> {
         Ok(StdDisk.sync_dir(&to)?)
     }
 
-    /// Seals the chapters that were cut, for the old cluster: it may have published their seals.
+    /// Seals the chapters that were cut but not sealed. The seals name the old cluster, which may
+    /// have published them already.
     fn seal_what_is_cut(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
         let mut seals = history.seals()?;
@@ -284,8 +281,8 @@ impl NewDataDirectory<'_> {
         Ok(())
     }
 
-    /// Appends the record of the recovery and each change of members, so that a replay has the same
-    /// members.
+    /// Appends the record of the recovery and each membership change, so that a replay arrives at
+    /// the same members.
     fn append_recovery(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
         let WalIdentity { cluster, host, .. } = self.identity.0;
         let last = found.last.index;
@@ -398,13 +395,12 @@ fn copy_entries(
     Ok(())
 }
 
-/// All copied entries count as committed.
+/// Builds the Raft state in which all copied entries count as committed.
 fn committed(found: &Recovered, commit: LogIndex) -> HardState {
     HardState { term: found.hard_state.term, vote: None, commit }
 }
 
-/// Creates a new authority and this host's certificate. The old cluster's certificates are not
-/// trusted.
+/// Creates a new CA and this host's certificate. The old cluster's certificates are not trusted.
 fn make_identity(config: &Config) -> anyhow::Result<()> {
     let this_host = config.cluster.hosts.get(&config.host).context("the configuration does not name this host")?;
     let host = NewHost {

@@ -20,7 +20,8 @@ use node::state;
 use projections::decide::Model;
 use projections::projection::Folded;
 
-/// Author of a recovery in the log: anyone who can write to the host's files.
+/// The author that the log records for a recovery. Anyone who can write to the host's files can run
+/// one.
 const OPERATOR: &[u8] = b"operator of the host";
 
 /// The state that results from replaying a whole log.
@@ -76,7 +77,7 @@ pub(super) fn last_accepted(data: &std::path::Path, log: &WalReader<StdDisk>) ->
     Ok(last)
 }
 
-/// An entry with these events, with a time after all accepted commands.
+/// Builds a log entry with these events. Its time is later than that of all accepted commands.
 pub(super) fn entry(
     at: LogPosition, host: HostId,
     after: Timestamp,
@@ -87,7 +88,7 @@ pub(super) fn entry(
     entry_of(at, &envelope(host, after, events.into_iter().map(recorded).collect())?)
 }
 
-/// A command of this host, accepted now and later than `after`.
+/// Builds the envelope of a command of this host, accepted now and later than `after`.
 pub(super) fn envelope(host: HostId, after: Timestamp, events: Vec<Recorded>) -> anyhow::Result<Envelope> {
     Ok(Envelope {
         command: CommandId::new(system::random()?),

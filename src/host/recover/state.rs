@@ -1,7 +1,7 @@
-//! Gives a new cluster of one host the state that a lost one has backed up.
+//! Restores the backed-up state of a lost cluster into a new cluster of one host.
 //!
-//! Keys and files are stored first and the lists and the audit log before the users, so an
-//! interrupted recovery can be run again.
+//! Keys and files are stored first, and the lists and the audit log before the users. That order
+//! lets an interrupted recovery be run again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,15 +25,16 @@ use crate::runtime::secrets;
 use crate::runtime::storage::data_dir::DataDirectory;
 use crate::shared_files::SharedFiles;
 
-/// The bytes after which entries are written. Users, settings and jobs usually fit into one batch.
+/// The size in bytes at which a batch of entries is written. Users, settings and jobs usually fit
+/// into one batch.
 const BYTES_AT_ONCE: usize = 4 << 20;
 
 /// The result of a recovery from a state.
 #[derive(Debug)]
 pub struct Restored {
-    /// The cluster whose state it was.
+    /// The lost cluster that the state came from.
     pub previous: ClusterId,
-    /// When it was backed up.
+    /// When the state was backed up.
     pub saved_at: Timestamp,
     /// The number of users.
     pub users: usize,
@@ -43,8 +44,8 @@ pub struct Restored {
     pub left_out: Vec<(String, String)>,
 }
 
-/// Adds a state to the log of a stopped host that is alone, and has nothing that the state
-/// could collide with.
+/// Appends a backed-up state to the log of a stopped host. The host must be the only one of its
+/// cluster, and must have nothing that could collide with the state.
 pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverError> {
     let refused = |why: String| RecoverError::from(Refusal::Unfit(why));
     let mut state = State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
@@ -112,8 +113,8 @@ fn append(
     Ok(())
 }
 
-/// Adds salts to the events as a log of this level does, so that the same events expire as in a
-/// running cluster.
+/// Adds salts to the events as a cluster at this level would, so that the same events expire as in
+/// a running cluster.
 fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>> {
     let mut stored = Vec::new();
     for Recorded { observed_at, event, .. } in events {
@@ -165,7 +166,7 @@ fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> 
     })
 }
 
-/// Stores the keys and the files, for the owner of the data directory.
+/// Writes the state's keys and files, and gives them the same owner as the data directory.
 fn store_beside_log(config: &Config, state: &State) -> anyhow::Result<()> {
     secrets::store_keys(config, &state.keys)?;
     let files = SharedFiles::open(&config.data);

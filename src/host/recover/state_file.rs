@@ -12,7 +12,7 @@ use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, Origin, OriginS
 use log_format::time::Timestamp;
 use projections::plan::state::EVENTS_AT_ONCE;
 
-/// The most bytes of a state. A million list entries take a tenth of it.
+/// The maximum size of a state file. A million list entries take a tenth of it.
 pub const MAX_STATE_BYTES: usize = 1 << 30;
 const HEADING: &str = "palisade state 1 ";
 const DIGEST_BYTES: usize = 32;

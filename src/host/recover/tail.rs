@@ -34,7 +34,7 @@ const CUT: &str = ".cut";
 pub struct Accepted {
     /// The owner of the log.
     pub identity: WalIdentity,
-    /// What was lost; `None` if an earlier attempt cut it off.
+    /// What was lost; `None` if an earlier attempt had already cut off the damaged end.
     pub loss: Option<TailLoss>,
     /// The last entry that was kept.
     pub kept: LogIndex,
@@ -111,7 +111,8 @@ fn append_recovery(
     replayed::commit(wal, host, term, &[entry], None)
 }
 
-/// Tests the log's lock before anything is changed. Each step then takes it again.
+/// Fails if a running host has locked the log. This is tested before anything is changed, and each
+/// later step locks the log again.
 fn refuse_running(data: &Path) -> Result<(), RecoverError> {
     let path = data.join("LOCK");
     match StdDisk.lock(&path) {

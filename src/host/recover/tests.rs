@@ -16,7 +16,7 @@ use node::{SealOrder, seal, witness};
 use super::*;
 
 const OLD: ClusterId = ClusterId::new([7; 16]);
-/// Entries of each log, the last one uncommitted.
+/// The number of entries in each test log. The last entry is uncommitted.
 const LAST: u64 = 9;
 
 #[test]
@@ -103,8 +103,8 @@ fn the_next_attempt_records_an_interrupted_cut() {
     assert!(last.contains("TailLossAccepted") && last.contains("4096"), "{last}");
 }
 
-/// A stopped host of a cluster. Its log holds a sealed chapter and one that was only cut, and
-/// begins after the first.
+/// A stopped host of a cluster. It has one sealed chapter and one that is cut but not sealed. Its
+/// log begins after the first chapter.
 struct Stopped {
     folder: PathBuf,
     configuration: PathBuf,
@@ -126,7 +126,7 @@ impl Stopped {
         log_lines(&self.config.data)
     }
 
-    /// Corrupts a byte of the last entry but one.
+    /// Corrupts a byte of the second to last entry.
     fn damage(&self) {
         let files = StdDisk.list(&self.config.data.join("wal")).unwrap();
         let newest = files.iter().rfind(|name| name.ends_with(".wal")).unwrap();

@@ -53,7 +53,7 @@ pub(crate) struct ApiBackend {
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) geo: DatabaseValidator,
     pub(crate) license_server: LicenseServer,
-    /// Folds the log up to an earlier moment.
+    /// Rebuilds earlier states from the log.
     pub(crate) past: HistoryCache,
     /// Searches the log, and replays entries with other settings.
     pub(crate) log_search: LogSearch,

@@ -81,8 +81,8 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
     Ok(Transport::Tls { certificates_pem: read(certificate)?, key_pem: read(key)? })
 }
 
-/// The token of `/metrics`, made at the first start. A damaged one is replaced: monitoring must not
-/// keep a host from protecting.
+/// Loads the token for `/metrics`, or generates it at the first start. A damaged token is replaced,
+/// since a problem with monitoring must not keep a host from starting its protection.
 fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalToken> {
     let kept = data.text(METRICS_TOKEN).ok();
     if let Some(token) =

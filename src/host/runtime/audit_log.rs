@@ -18,7 +18,7 @@ use crate::audit::{self, Bookmark, StoredLog, LogSummary};
 
 /// The maximum number of proofs that are written at once. Each reads the whole log on one core.
 const PROOFS: usize = 2;
-/// Bytes of a proof that are passed on at once.
+/// The size of the chunks in which a proof is streamed to the client.
 const CHUNK: usize = 64 << 10;
 
 /// Reads the audit log. Clones share the index that searches build.
@@ -85,7 +85,7 @@ impl AuditLog for AuditReader {
     }
 }
 
-/// A writer that blocks until the client has taken the data.
+/// A writer that blocks until the client has read the data.
 struct Sink<'a>(&'a mpsc::Sender<Result<Vec<u8>, PastError>>);
 
 impl Write for Sink<'_> {

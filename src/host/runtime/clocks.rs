@@ -29,15 +29,14 @@ impl Clocks {
         Self::start_at(Timestamp::from_nanos(u64::try_from(system_nanos()).unwrap_or_default()))
     }
 
-    /// Starts both clocks at the wall time of another process.
+    /// Starts both clocks, with the wall clock set to that of another process.
     pub(crate) fn start_at(now: Timestamp) -> Self {
         let wall = Arc::new(Mutex::new(Wall { read_at: Duration::ZERO, nanos: now.nanos().into() }));
         Self { started: Instant::now(), wall }
     }
 
-    /// Reads both clocks.
     pub(crate) fn now(&self) -> Now {
-        // A panic of another thread leaves a valid value.
+        // Ignore poisoning: the value stays valid even if another thread has panicked.
         let mut wall = self.wall.lock().unwrap_or_else(PoisonError::into_inner);
         let monotonic = self.started.elapsed();
         let nanos = wall.read(monotonic, system_nanos());
@@ -46,13 +45,13 @@ impl Clocks {
 }
 
 impl Clocks {
-    /// The system's clock: hosts check certificates by it.
+    /// Reads the system's clock, against which hosts check certificates.
     pub(crate) fn system(&self) -> Timestamp {
         Timestamp::from_nanos(u64::try_from(system_nanos()).unwrap_or_default())
     }
 
-    /// The earlier and the later of wall clock and system's clock. One of them may be wrong, so a
-    /// new certificate must be valid at both.
+    /// Reads the wall clock and the system's clock, and returns the earlier time first. Either may
+    /// be wrong, so a new certificate must be valid at both.
     pub(crate) fn between(&self) -> (Timestamp, Timestamp) {
         let system = self.system();
         let followed = self.now().wall;
@@ -95,7 +94,7 @@ mod tests {
 
     const SECOND: i128 = 1_000_000_000;
 
-    /// Reads every tenth of a second; the system's clock is wrong by `off`.
+    /// Reads the wall clock every tenth of a second, while the system's clock is wrong by `off`.
     fn run(wall: &mut Wall, from: u64, seconds: u64, off: i128) -> i128 {
         let mut read = wall.nanos;
         for tenth in 1..=seconds * 10 {
@@ -121,7 +120,7 @@ mod tests {
         let mut wall = Wall { read_at: Duration::ZERO, nanos: 0 };
         let corrected = run(&mut wall, 0, 20, -SECOND / 10);
         assert_eq!(corrected, 20 * SECOND - SECOND / 10);
-        // Another thread read the monotonic clock earlier, but came later.
+        // Simulate a thread that read the monotonic clock earlier, but got the lock later.
         assert_eq!(wall.read(Duration::from_secs(19), 0), corrected);
     }
 }

@@ -9,7 +9,8 @@ use projections::read::ReadModels;
 
 use super::identity::Addresses;
 
-/// The cluster's state; `trusted` are the key hashes of this host's trusted authorities.
+/// Builds the API's view of the cluster. `trusted` are the key hashes of the CAs that this host
+/// trusts.
 pub(crate) fn cluster_view(
     overview: &ClusterOverview,
     views: &ReadModels,

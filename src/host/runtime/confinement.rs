@@ -1,6 +1,6 @@
-//! What each process of a host gives up: capabilities, system calls (seccomp) and files
-//! (Landlock). Capabilities and Landlock belong to threads, so a process confines itself before it
-//! starts one.
+//! Restricts each process of a host in its capabilities, system calls (seccomp) and files
+//! (Landlock). Capabilities and Landlock apply per thread, so a process confines itself before it
+//! starts any thread.
 
 mod calls;
 mod files;
@@ -42,8 +42,8 @@ pub(crate) fn prepare() -> anyhow::Result<()> {
     thread::set_no_new_privs(true).context("give up new privileges")
 }
 
-/// Gives up everything but these rights, and says what is in force. A kernel without seccomp or
-/// Landlock is no error.
+/// Drops all privileges except these rights, and returns the restrictions that are in force. A
+/// kernel without seccomp or Landlock is no error.
 pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessView> {
     let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
     let kept = keep_only(rights.capabilities).context("drop capabilities")?;
@@ -61,8 +61,8 @@ pub fn offered() -> [SandboxState; 2] {
     tried.join().unwrap_or([SandboxState::Unavailable; 2])
 }
 
-/// Drops all other capabilities. With `no_new_privs`, a program that the process runs, such as
-/// `nft`, gets no more either.
+/// Drops all capabilities except `needed`. With `no_new_privs`, a program that the process runs,
+/// such as `nft`, gets no others either.
 fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
     let CapabilitySets { effective, permitted, inheritable } = thread::capabilities(None)?;
     // Some containers grant only the wider `CAP_SYS_ADMIN` for loading the XDP program.

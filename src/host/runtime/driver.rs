@@ -49,9 +49,10 @@ struct Driver {
     next_tick: Duration,
     persisted: u64,
     held: HeldCommit,
-    /// Outcomes of this iteration.
+    /// The outcomes of commands that this iteration has yet to deliver.
     replies: Vec<(Ticket, Outcome)>,
-    /// Until when commands wait in the inbox for the leader's next group.
+    /// Until this time, commands wait in the inbox, so that the leader can handle them as one
+    /// group.
     gathers_until: Option<Duration>,
     /// The last applied entry.
     applied: LogIndex,
@@ -88,7 +89,8 @@ impl Driver {
     fn run(mut self) -> Result<(), HaltReason> {
         loop {
             let (mut inputs, stop) = self.wait();
-            // The writer's progress must precede the answers of peers to it (`consensus::rt`).
+            // Give the node the WAL writer's progress before the peers' answers to those entries
+            // (`consensus::rt`).
             let persisted = self.sinks.writer.persisted();
             if self.persisted < persisted {
                 self.persisted = persisted;
@@ -108,8 +110,8 @@ impl Driver {
             if let Some(request) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
                 self.sinks.writer.submit(request);
             }
-            // The applied index is published last, so that woken tasks find the members and
-            // authorities of these entries.
+            // Publish the applied index last, so that woken tasks already see the members and CAs
+            // of these entries.
             let applied = self.applied;
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.sinks.host.state.applied.send_if_modified(advance);
@@ -121,8 +123,8 @@ impl Driver {
         }
     }
 
-    /// Delivers the iteration's outcomes. Several outcomes go through one Tokio task. Sent from
-    /// this thread, each would wake a worker, which answers one request and sleeps again.
+    /// Delivers the iteration's outcomes. Several outcomes go through one Tokio task: if this
+    /// thread sent them, each would wake a Tokio worker for just one request.
     fn reply(&mut self) {
         let replies = std::mem::take(&mut self.replies);
         let host = Arc::clone(&self.sinks.host);
@@ -139,8 +141,8 @@ impl Driver {
         }
     }
 
-    /// Waits for a message or for what is due next, then takes the waiting messages. While the node
-    /// folds a snapshot, it does not wait.
+    /// Waits for a message or the next timer, then collects the queued messages. It does not wait
+    /// while the node folds a snapshot.
     fn wait(&mut self) -> (Vec<Input>, bool) {
         let due = self.gathers_until.into_iter().chain(self.held.due()).fold(self.next_tick, Duration::min);
         let commands = if self.gathers_until.is_some() { Commands::Wait } else { Commands::Wake };
@@ -195,7 +197,7 @@ impl Driver {
             Output::StateHash { ticket, index, hash } => {
                 SharedState::deliver(&shared.hashes, ticket, (index, hash))
             }
-            Output::KnownSources { ticket, progress } => {
+            Output::Progress { ticket, progress } => {
                 SharedState::deliver(&shared.progress, ticket, progress)
             }
             Output::Handover(handover) => self.sinks.checkpoints.hand_back(handover),

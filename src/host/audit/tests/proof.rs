@@ -1,5 +1,5 @@
-//! The export with records. Most forgers here hold the host's key and sign the file again, so that
-//! the seals alone must expose them.
+//! Tests of the export with audit records. Most forgeries here are signed again with the host's
+//! key, so that the seals alone must expose them.
 
 use log_format::disk::{Disk, DiskFile};
 use log_format::event::{FeedSubscribed, RecordCarried, RuleMode};
@@ -9,9 +9,10 @@ use projections::audit::{Filter, Log, Query, Span};
 use super::*;
 use crate::audit::line::{Line, LineDigest};
 
-/// The seed of the host's key. The next constant is that of a foreign key.
+/// The seed of the host's signing key.
 const OWN: u8 = 3;
-const STRANGER: u8 = 4;
+/// The seed of a key that no host has announced.
+const FOREIGN: u8 = 4;
 
 #[test]
 fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
@@ -93,7 +94,7 @@ fn a_forged_anchor_is_detected() {
     let witness = lines.iter().position(|line| is_a(line, "witness")).unwrap();
     let seal = chapter::seals(&disk(), Path::new(DATA)).unwrap().remove(0);
     let sign = |seal: &Seal| {
-        let key = WitnessKey::from_seed(&[STRANGER; 32]).unwrap();
+        let key = WitnessKey::from_seed(&[FOREIGN; 32]).unwrap();
         text(&Line::Witness {
             chapter: 1,
             host: 1,
@@ -118,7 +119,7 @@ fn a_forged_anchor_is_detected() {
     forged[witness] = line(&Seal { previous: seal.hash(), ..next });
     refused(&signed(forged, OWN), "agreed on another seal");
 
-    // A log that was rewritten as a whole is sound in itself: a seal from elsewhere exposes it.
+    // A completely rewritten log is consistent in itself. Only a seal from elsewhere exposes it.
     assert!(!check(&other).unwrap().seals.contains(&check(&lines).unwrap().seals[1]));
 }
 
@@ -128,7 +129,7 @@ fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
     let at = record_at(&lines, 16);
     lines.drain(at - 1..=at);
     refused(&lines, "another digest");
-    refused(&signed(lines.clone(), STRANGER), "no host has announced");
+    refused(&signed(lines.clone(), FOREIGN), "no host has announced");
     assert!(check(&signed(lines, OWN)).is_ok());
 }
 
@@ -207,7 +208,7 @@ fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
     String::from_utf8(file).unwrap().lines().map(str::to_owned).collect()
 }
 
-/// The lines with a new digest, signature and end.
+/// Replaces the digest, the signature and the last line, as a forger with this key would.
 fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines.truncate(lines.len() - 2);
     let mut digest = LineDigest::new();

@@ -1,4 +1,4 @@
-//! Background task that reports this host's addresses, so that the log follows when they change.
+//! Background task that records this host's addresses in the log when they change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, UdpSocket};
@@ -15,7 +15,8 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The pause before the same report is made again: another host may still have an address in it.
+/// The pause before the same report is repeated. The log may still assign one of its addresses to
+/// another host.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 /// How long an address may be missing, as during a boot or a repair, and still count as the host's.
 const ABSENCE: Duration = Duration::from_secs(600);
@@ -23,9 +24,10 @@ const ABSENCE: Duration = Duration::from_secs(600);
 pub(crate) struct AddressReporter {
     host: Arc<HostHandle>,
     configured: HostConfig,
-    /// Since when each address in the log is missing, by the monotonic clock.
+    /// For each address that the log has but the machine lacks, the monotonic time since which it
+    /// is missing.
     missing: BTreeMap<IpAddr, Duration>,
-    /// The last report that the leader has decided, and when.
+    /// The last report that the leader has accepted or refused, and its time.
     sent: Option<(HostRenumbered, Duration)>,
 }
 
@@ -68,7 +70,7 @@ impl AddressReporter {
         let views = self.host.views();
         let main = self.configured.address;
         let row = views.hosts.get(host)?;
-        // An address may lie on the loopback device, which the list leaves out.
+        // Try to bind the address too: it may be on the loopback device, which the list omits.
         let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
         let has_moved = match row.peer {
             Some(known) => known != main,
@@ -91,7 +93,8 @@ impl AddressReporter {
     }
 }
 
-/// IPv6 is left to the configuration, since a machine changes such addresses by itself.
+/// Whether an address is a public IPv4 address. IPv6 addresses come only from the configuration,
+/// since a machine changes them by itself.
 fn is_public(address: IpAddr) -> bool {
     address.is_ipv4() && is_routable(address) && !FurtherAddresses::Private.allows(address)
 }

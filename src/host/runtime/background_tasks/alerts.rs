@@ -1,5 +1,5 @@
-//! Background task that looks for dangers which only an administrator can end. Pings carry them to
-//! all hosts, where `cluster status`, `doctor` and the dashboard show them.
+//! Background task that detects problems which only an administrator can fix. Pings carry these
+//! alerts to all hosts, where `cluster status`, `doctor` and the dashboard show them.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -22,7 +22,8 @@ use crate::runtime::sensing::coverage::silence_warning;
 use crate::runtime::sensing::sensor::SensorState;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a refused copy of a host is shown after its last attempt.
+/// How long the alert about a refused clone of a host is shown after the clone's last attempt to
+/// connect.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
 /// The features that wait for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one
@@ -40,7 +41,7 @@ pub(crate) struct AlertTask {
     pub(crate) reports: Option<SocketAddr>,
     pub(crate) sensors: Arc<SensorState>,
     pub(crate) fetcher: Fetcher,
-    /// The current alerts that this host's log has already.
+    /// The current alerts that this host has already logged.
     pub(crate) logged: BTreeSet<(HostId, &'static str)>,
 }
 
@@ -97,7 +98,8 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         Some(format!("HEP mirroring is off until this host has the address {address} (sensor.hep)"))
     }
 
-    /// Traffic that is not protected. A system may report to any host of the cluster.
+    /// Builds the alerts about unprotected traffic. A telephone system may mirror its SIP to any
+    /// host of the cluster.
     fn coverage(&self, cluster: &ClusterView) -> [(AlertKind, Option<AlertText>); 4] {
         let now = self.host.clocks.now();
         let (_, policy) = self.sensors.policy();
@@ -149,7 +151,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
     }
 }
 
-/// What the cluster cannot do because a host has this level.
+/// Builds the alert that lists the features which wait for the upgrade of a host at this level.
 fn held_up_by(level: Level, sentences: &[&str]) -> Option<AlertText> {
     let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
         return Some(("its version is too old, so newer hosts refuse it".to_owned(), TOO_OLD.to_owned()));

@@ -31,7 +31,7 @@ struct Lookup {
     host: Arc<HostHandle>,
 }
 
-/// Countries; `None` stands for all that the database knows.
+/// A set of countries, in which `None` means all countries of the database.
 type Named = std::collections::BTreeSet<Option<log_format::event::Country>>;
 
 /// What the blocked networks depend on.

@@ -47,7 +47,7 @@ impl EarlierChoices {
         let made = spawn_blocking(move || choices_in_log(&host)).await?;
         let made = made.context("look in the log for the settings that were chosen")?;
         let body = CommandBody::compute(ComputeCommand::Report(Report::EarlierChoices(made)));
-        // The next run repeats a report that was lost.
+        // Ignore a failure: the next run submits the report again.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
         Ok(())
     }

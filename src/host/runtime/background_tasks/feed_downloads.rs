@@ -31,9 +31,10 @@ use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long one feed may download without a pause. Other feeds wait meanwhile.
 const WITHIN: Duration = Duration::from_secs(60);
-/// How many pages are requested in a row before a pause, whose length is the next constant. APIBan
-/// limits the requests within a few minutes.
+/// How many pages are requested in a row before a pause. APIBan limits the requests within a few
+/// minutes.
 const PAGES_IN_A_ROW: usize = 10;
+/// The pause after `PAGES_IN_A_ROW` pages.
 const BETWEEN_ROWS: Duration = Duration::from_secs(150);
 /// Maximum pages of a feed: 100,000 addresses of APIBan, which has some thousands.
 const MOST_PAGES: usize = 400;
@@ -41,11 +42,11 @@ const MOST_PAGES: usize = 400;
 /// What the leader remembers of a feed between two downloads.
 #[derive(Default)]
 struct DownloadState {
-    /// When the feed was added, changed or refreshed: a new request starts over.
+    /// When a user last added, changed or refreshed the feed. A newer time restarts the download.
     asked_at: Timestamp,
     url: Text,
     at: Option<Timestamp>,
-    /// A provider's `Retry-After`, which a new request does not end.
+    /// The end of a provider's `Retry-After`. It also applies after a user has asked for a refresh.
     wait: Option<Timestamp>,
     /// The version of the last downloaded file and its result. A failure does not clear it.
     came: Option<(Version, FeedRefreshed)>,
@@ -55,7 +56,7 @@ struct DownloadState {
 
 /// The pages of one download so far.
 struct Download {
-    /// The next page, without its key.
+    /// The URL of the next page, without the API key.
     url: String,
     pages: Pages,
     count: usize,
@@ -71,7 +72,7 @@ pub(crate) struct FeedDownloadTask {
     outside: Outside,
     keys: BTreeMap<String, SharedKey>,
     tried: BTreeMap<Text, DownloadState>,
-    /// The term of this leader, and when it began.
+    /// The Raft term in which this host leads, and when its leadership began.
     leader_since: Option<(Option<Term>, Timestamp)>,
 }
 
@@ -217,7 +218,7 @@ impl FeedDownloadTask {
         Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
     }
 
-    /// A reason for the log, which must not hold the key.
+    /// Formats the reason of a failure for the log, without the API key.
     fn explained(&self, url: &str, reason: &Reason) -> String {
         match (self.key(url), reason) {
             (Some(_), Reason::Redirect(_)) => {

@@ -1,4 +1,4 @@
-//! Blocklist feeds: every host blocks the addresses that enough of them list.
+//! Applies the blocklist feeds: every host blocks the addresses that enough feeds list.
 //!
 //! ```text
 //!  FeedRefreshed ──> shared file ──> union ──> firewall
@@ -80,7 +80,7 @@ impl FeedTask {
         (live.collect(), usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX))
     }
 
-    /// Reads new files. Until one has arrived, the old one stays in use.
+    /// Loads the feeds' new files. A feed's old file stays in use until the new one has arrived.
     fn load(
         files: &SharedFiles,
         wanted: Vec<(Text, RuleMode, SharedFile)>,

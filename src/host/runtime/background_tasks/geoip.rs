@@ -26,20 +26,21 @@ use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-/// How often a lasting problem is logged again.
+/// How often a persistent problem is logged again.
 const REMIND_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// How long a download may take: 4 MB over a slow line.
 const FETCH_WITHIN: Duration = Duration::from_secs(120);
 /// Placeholder for year and month in a URL.
 const MONTH: &str = "{month}";
 
-/// Background task that loads the chosen database. Until the cluster has chosen one, it is that of
-/// the configuration or the system.
+/// Background task that loads the chosen GeoIP database. Until the cluster has chosen one, the host
+/// uses the database from its configuration or from the operating system.
 pub(crate) struct GeoIpTask {
     chosen: Arc<ChosenDatabase>,
-    /// The chosen file, whether it was there, and when it was tried last.
+    /// The last attempt to load a database: the chosen file, whether this host had it, and the
+    /// time.
     tried: Option<(Option<(SharedFile, bool)>, Duration)>,
-    /// When to log a lasting problem again; `None` while there is none.
+    /// When to log a persistent problem again; `None` while there is none.
     reminder: Option<Duration>,
 }
 
@@ -47,7 +48,7 @@ struct ChosenDatabase {
     geo: Geo,
     files: Arc<SharedFiles>,
     host: Arc<HostHandle>,
-    /// The database until the cluster has chosen one.
+    /// The database to use until the cluster has chosen one.
     fallback: Option<PathBuf>,
 }
 
@@ -60,7 +61,7 @@ impl GeoIpTask {
         Self { chosen: Arc::new(chosen), tried: None, reminder: None }
     }
 
-    /// Looks up countries.
+    /// Returns the handle for looking up countries.
     pub(crate) fn geo(&self) -> Geo {
         self.chosen.geo.clone()
     }
@@ -94,7 +95,7 @@ impl BackgroundTask for GeoIpTask {
 }
 
 impl ChosenDatabase {
-    /// The chosen file.
+    /// The database file that the cluster has chosen.
     fn wanted(&self) -> Option<SharedFile> {
         let views = self.host.views();
         views.settings.current().geo_database.as_ref().map(|chosen| chosen.file)
@@ -114,14 +115,14 @@ impl ChosenDatabase {
         let mut problem = String::new();
         if let Some(file) = wanted {
             match self.open(file) {
-                Ok(database) => return self.take(database),
+                Ok(database) => return self.install(database),
                 Err(error) => problem = format!("the cluster's database is not in use here: {error:#}"),
             }
         }
         if self.geo.now().database.is_none() {
             let fallback = self.fallback.as_deref().map(Database::open);
             match fallback {
-                Some(Ok(database)) => self.take(database),
+                Some(Ok(database)) => self.install(database),
                 Some(Err(error)) if problem.is_empty() => {
                     problem =
                         format!("no country is known: {error:#}; `palisade geo update` fetches a database");
@@ -143,7 +144,7 @@ impl ChosenDatabase {
         }
     }
 
-    fn take(&self, database: Database) {
+    fn install(&self, database: Database) {
         let digest = database.file.digest;
         let built_at = database.countries.built_at();
         tracing::info!(%digest, %built_at, "GeoIP database loaded");
@@ -152,7 +153,7 @@ impl ChosenDatabase {
     }
 }
 
-/// The database's state, for the cluster.
+/// The status of the database, as this host reports it to the cluster.
 pub(crate) fn state(geo: &Geo) -> GeoStatus {
     let in_use = geo.now();
     let database = in_use.database.map(|database| (database.file.digest, database.countries.built_at()));
@@ -187,7 +188,7 @@ impl DatabaseValidator {
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }
 
-    /// Downloads this month's database, or the last one if there is none yet.
+    /// Downloads this month's database, or last month's if this month's is not published yet.
     async fn fetch(&self, now: Timestamp) -> Result<Vec<u8>, FetchError> {
         let get = |url: String| async move {
             let wanted =
@@ -236,7 +237,7 @@ fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
     Refusal { field: field.map(str::to_owned), ..Refusal::new(code, detail) }
 }
 
-/// Fills the month, `ago` months back, into a URL.
+/// Replaces the month placeholder in a URL with the month that was `ago` months before `now`.
 fn dated(url: &str, now: Timestamp, ago: u32) -> String {
     let seconds = i64::try_from(now.since(Timestamp::ZERO).as_secs()).unwrap_or_default();
     let then: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);

@@ -1,6 +1,6 @@
 //! Background task that reports the state of sensors, firewall and disk to the node, which sends it
-//! to the cluster. It also updates the firewall's exemptions: hostnames change their addresses, and
-//! people sign in.
+//! to the cluster. It also updates the firewall's exemptions, which change when a hostname resolves
+//! to other addresses or a user signs in.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError};

@@ -1,5 +1,6 @@
 //! Background task that saves the list of members beside the log: a host with a damaged log needs
-//! it to know which hosts to ask. It also keeps the hosts' further addresses.
+//! it to know which hosts to ask. It also updates the additional addresses at which the hosts can
+//! be reached.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -22,9 +22,9 @@ use crate::runtime::sensing::{guests, sensor};
 const LOCAL_NETWORKS_INTERVAL: Duration = Duration::from_secs(30);
 /// How often the customers' lists are checked for expired entries and new names.
 const PASSES_INTERVAL: Duration = Duration::from_secs(5);
-/// Maximum number of the machine's addresses that the sensors know; they search the list.
+/// The most addresses of this machine that the sensors get. They search the list linearly.
 const MAX_ADDRESSES: usize = 256;
-/// Maximum number of the allowlist's entries that the sensors know; each new policy copies them.
+/// The most allowlist entries that the sensors get. Each new policy copies all of them.
 const MAX_ALLOWED: usize = 16_384;
 
 pub(crate) struct SensorPolicy {
@@ -105,7 +105,8 @@ impl BackgroundTask for SensorPolicy {
         let policy = Policy { allowlist, ..policy };
         let followed = self.sensors.service.follow(&self.host);
         self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
-        // Known sources are read at most this often, so the last change may still be pending.
+        // Run again after a pause: known sources are read only once per interval, so the last
+        // change may still be pending.
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }

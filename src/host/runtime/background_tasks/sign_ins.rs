@@ -9,7 +9,7 @@ use api::SignInReporter;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// How soon other hosts list a new session.
+/// How often new sign-ins are recorded, and so how soon other hosts list a new session.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(2);

@@ -29,12 +29,13 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
-/// The file with the first entry that was not delivered.
+/// The file that stores the index of the first undelivered entry.
 const POSITION: &str = "syslog-position";
-/// How long a batch of some megabytes may take.
+/// The timeout for delivering one batch, which may have several megabytes.
 const DELIVER_WITHIN: Duration = Duration::from_secs(60);
-/// A server that refuses a client closes after the handshake. It gets this long and the time of the
-/// handshake to do so, or its closing would be taken for the answer to ours.
+/// How long to wait, on top of the handshake's duration, for a server to refuse this client. Such a
+/// server closes the connection after the handshake. Without the wait, its close would be mistaken
+/// for the acknowledgement of the batch.
 const REFUSES_WITHIN: Duration = Duration::from_millis(100);
 /// The pause after a failure doubles from one second up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
@@ -43,11 +44,11 @@ pub(crate) struct Syslog {
     host: Arc<HostHandle>,
     audit: AuditReader,
     config: SyslogConfig,
-    /// This host's name.
+    /// This host's name in the syslog messages.
     sender: String,
     /// The first entry that was not delivered; `None` until its file is read.
     next: Option<LogIndex>,
-    /// Zero unless the last run failed.
+    /// The pause before the next retry; zero unless the last run failed.
     pause: Duration,
 }
 
@@ -82,7 +83,8 @@ impl Syslog {
         let data = DataDirectory::open(&self.host.data);
         let from = match self.next {
             Some(next) => next,
-            // A damaged file repeats records rather than skipping any.
+            // If the file is damaged, start from the first entry: repeating records is better than
+            // skipping any.
             None => LogIndex::new(data.text(POSITION)?.trim().parse().unwrap_or(1)),
         };
         let since = kept_since(self.host.views().accounts.audit_days(), self.host.clocks.now().wall);
@@ -132,7 +134,8 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Reads the files for each connection, so that renewed certificates need no restart.
+/// Builds the TLS configuration. The files are read for each connection, so that renewed
+/// certificates need no restart.
 fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
     let pem = |path: &Path| text_file::read_pem(path).with_context(|| format!("read {}", path.display()));
     let read = |path: &Path| {

@@ -1,5 +1,5 @@
 //! Background task that gives a cluster the time zone of its leader, so that its backups run at
-//! night. A cluster whose notifications were ever set keeps the zone that those name.
+//! night. If the notification settings were ever set, the cluster keeps their time zone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ impl DefaultTimeZone {
         self.host.is_leader() && Feature::ChosenSettings.is_in(self.host.views().level())
     }
 
-    /// The command that sets the zone, if the cluster can take one.
+    /// Builds the command that sets the time zone; `None` if the cluster cannot accept one.
     fn command(&self, zone: &str) -> Option<(Caller, CommandBody)> {
         let views = self.host.views();
         let before = views.mail.notifications.clone();

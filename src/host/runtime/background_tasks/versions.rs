@@ -35,7 +35,7 @@ impl BackgroundTask for VersionReporter {
             return BackgroundTaskOutcome::ok(Next::OnLog);
         }
         let body = CommandBody::ReportVersions(HostVersionsReported { host, version: versions.0, kernel: versions.1 });
-        // A cluster that takes no entries has an alert of its own.
+        // Ignore a failure: another alert reports a cluster that accepts no entries.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
         BackgroundTaskOutcome::ok(Next::After(PAUSE))
     }

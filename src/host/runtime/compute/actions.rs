@@ -26,7 +26,7 @@ const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a start waits for the check of its server's snapshots.
 const LONGEST_CHECK_BEFORE_START: Duration = Duration::from_secs(2);
-/// For this long after its start, a host consults its standbys before it starts a server.
+/// For this long after its own start, a host asks the standby hosts before it starts a server.
 const BOOT_LASTS: Duration = Duration::from_secs(300);
 /// How often the calls of a server are counted while a task waits for a moment without one.
 const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
@@ -105,7 +105,8 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     Some(report)
 }
 
-/// Adapts a report to the cluster's level: an older host cannot decode that a server was reached.
+/// Adapts a report to the cluster's level, since an older host cannot decode the report that a
+/// server was reached.
 fn within_level(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
         && !engines.host.views().compute.knows_phones_way()
@@ -141,7 +142,8 @@ fn note_progress(engines: &EngineHost, planned: &PlannedAction, progress: Progre
     }
 }
 
-/// The test call of an update comes before its last wait, since a phone may begin a call meanwhile.
+/// Waits for a moment without calls. Before the last wait of an update it makes the test call,
+/// since a phone may begin a call during the test. Afterwards it permits the update's command.
 async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: ServerId) {
     let ActionKey::Step(task, Step::AwaitIdleAgain, _) = planned.name else {
         return await_idle(engines, server).await;
@@ -184,8 +186,9 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls 
     }
 }
 
-/// Puts root's password, and the keys, variables and accounts of a new guest, into the request that
-/// makes its volume, and Ceph's key into that of a new pool. The log has them only encrypted.
+/// Decrypts the secrets that a request needs, and adds them to it. The request for a new guest's
+/// volume gets root's password, keys, variables and accounts. The request for a new pool gets
+/// Ceph's key.
 async fn add_secrets(
     engines: &EngineHost,
     planned: &PlannedAction,
@@ -257,7 +260,7 @@ async fn send_engine_request(
         Ok(EngineResponse::Capabilities(_)) => drop(engines.refresh_capabilities().await),
         Ok(_) => {}
         Err(problem) if is_problem_already_recorded(engines, planned, problem) => {}
-        // The text may quote a guest.
+        // The error text may contain output of a guest.
         Err(problem) => {
             tracing::warn!(problem = %api::escape_for_display(&problem.to_string()), "an order to the engine service failed")
         }
@@ -282,7 +285,8 @@ async fn test_boot(
             engines.report_call_to_copy(task, call).await;
             Ok(EngineResponse::Reached)
         }
-        // An engine service of 0.3.0 knows no test call, which must not fail a good copy.
+        // An engine service of version 0.3.0 does not support test calls. That must not fail the
+        // restore test.
         Err(problem) if problem.detail.starts_with(engines::UNKNOWN_REQUEST) => {
             boot(definition.clone()).await
         }
@@ -319,7 +323,8 @@ async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Res
     Ok(())
 }
 
-/// A failure here only makes phones on TCP reconnect later, so the start or the stop continues.
+/// Asks the engine service to hide TCP resets from a server's phones. A failure only makes phones
+/// on TCP reconnect later, so the start or the stop continues.
 async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
     let ports = |server: &Server| {
         let addresses = Vec::from_iter(server.profile.addresses().map(|address| address.address));

@@ -18,7 +18,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A host counts as silent once its last ping is older than this.
 const HEARD_WITHIN: Duration = Duration::from_secs(5);
-/// The most entries in one request.
+/// The most changed servers in one request to the engine service.
 const MAX_CHANGED: usize = 256;
 
 /// The revision of a state, and the list that was made from it.
@@ -47,7 +47,8 @@ impl AloneTask {
         Self { engines, sent: None, borrowed: Vec::new() }
     }
 
-    /// The request that brings the list up to date, and what the service has afterwards.
+    /// Builds the request that updates the engine service's list, and returns it with the list that
+    /// the service will then have.
     fn request(&self) -> Option<(AloneRequest, Option<List>)> {
         let this = self.engines.local_host_id();
         let heard = self.engines.hosts_heard_within(HEARD_WITHIN).0;
@@ -64,7 +65,8 @@ impl AloneTask {
         let all = Some(wanted.iter().map(|startable| startable.epoch_token.server).collect());
         let (mut kept, mut changed): (Vec<_>, Vec<_>) =
             wanted.into_iter().partition(|startable| known(startable) == Some(startable));
-        // The rest follows in the next round, since no state has this revision.
+        // If too many servers have changed, store an impossible revision, so that the next round
+        // sends the rest.
         let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
         changed.truncate(MAX_CHANGED);
         kept.extend(changed.iter().cloned());

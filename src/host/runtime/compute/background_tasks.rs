@@ -22,7 +22,7 @@ const CAPABILITY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How many capability queries in a row may fail before the log records the engine service as down.
 /// A quick restart of the service is thus not recorded.
 const MAX_FAILED_CAPABILITY_QUERIES: u32 = 5;
-/// How often the outcome of the last renewal of leases is shown.
+/// How often the task's status is updated with the result of the last lease renewal.
 const LEASE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Starts the engine service for a host that root runs without the systemd unit, if `storage init`
@@ -72,8 +72,8 @@ impl BackgroundTask for CapabilityReportTask {
         let mut surveyed = self.engines.refresh_capabilities().await;
         let was_slow = asked + ENGINE_QUERY_TIMEOUT <= since_boot();
         self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
-        // A service that still renews leases is only slow. One that is frozen lets each query run
-        // into its timeout, so the count alone would take minutes.
+        // A service that still renews leases is only slow. A frozen service makes each query time
+        // out, so counting failed queries alone would take minutes.
         let is_down =
             match self.engines.reconcile(|reconciler, _, _| reconciler.leases.last_outcome().cloned()) {
                 Some(Ok(())) => false,

@@ -20,7 +20,7 @@ use super::host::EngineHost;
 
 /// The purpose under which a certificate and its key are encrypted.
 const CERTIFICATE: &str = "key of a certificate";
-/// How long a session may take, and how much of its output is kept: a guest may do anything.
+/// How long a session in a guest may take. A guest is not trusted, so its output is limited too.
 const SESSION_TIME: Duration = Duration::from_secs(60);
 const MAX_OUTPUT_BYTES: usize = 8 << 10;
 /// The most characters of an error in the log.

@@ -5,7 +5,8 @@ use api::{OwnerSlot, OwnerSlots};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::ServerId;
 
-/// The most sessions in all servers of customers. One customer gets half of what the others leave.
+/// The most sessions in all customers' servers together. One customer may use half of the sessions
+/// that the other customers leave free.
 const MAX_IN_ALL_SERVERS: usize = 56;
 /// The most sessions in one server of a customer.
 const MAX_PER_SERVER: usize = 14;

@@ -1,4 +1,4 @@
-//! Finds the machines outside the cluster that have certain addresses of a switched network.
+//! Finds out which addresses of a switched network are used by machines outside the cluster.
 
 use std::net::IpAddr;
 

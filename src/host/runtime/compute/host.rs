@@ -50,7 +50,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(25);
 pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long another host may take to say what its raw stream is for.
 const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long a host may take to list what a pool holds.
+/// How long a host may take to list the servers stored in a pool.
 const STORED_SERVERS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most snapshots that this host receives at once. The sender of a further one tries again.
 const MAX_INCOMING_TRANSFERS: usize = 16;
@@ -67,10 +67,10 @@ pub(super) enum PeerEngineRequest {
     Bridges,
     #[serde(rename = "Holdings")]
     StoredServers(String),
-    /// Asks for a promise to take over none of these servers for this many seconds.
+    /// Asks the host to promise that it takes over none of these servers for this many seconds.
     Promise(u32, Vec<ServerId>),
     Borrowed,
-    /// Asks which of these addresses of a network are those of machines outside the cluster.
+    /// Asks which of these addresses of a network are used by machines outside the cluster.
     #[serde(rename = "Strangers")]
     ForeignMachines(String, Vec<IpAddr>),
     /// Asks which sources have reached the ports of a server.
@@ -103,9 +103,10 @@ pub(crate) struct EngineHost {
     pub(super) customer_sessions: CustomerSessions,
     /// The progress of the task steps that this host is running, by task id.
     progress: Mutex<BTreeMap<TaskId, Progress>>,
-    /// The open updates whose command this process may still begin.
+    /// The running updates whose command this process is still permitted to start.
     pub(super) due_commands: Mutex<BTreeSet<TaskId>>,
-    /// The open updates whose server answered a health check from outside before their command ran.
+    /// The running updates whose server answered a health check from outside before their command
+    /// ran.
     pub(super) reached_before_update: Mutex<BTreeSet<TaskId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
@@ -357,13 +358,13 @@ impl EngineHost {
                 &self.query(EngineRequest::Visits(server)).await.map_err(|problem| problem.detail)?,
             ),
             PeerEngineRequest::TestCall(server) => {
-                // The host that asks may have changed the account a moment ago.
+                // Catch up with the log: the requesting host may have just changed the account.
                 self.host.confirm().await;
                 serde_json::to_vec(&self.call_echo(server).await)
             }
             PeerEngineRequest::Capabilities => serde_json::to_vec(&self.refresh_capabilities().await?),
             PeerEngineRequest::Bridges => {
-                // The host that asks may have added a network a moment ago.
+                // Catch up with the log: the requesting host may have just added a network.
                 self.host.confirm().await;
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }

@@ -1,4 +1,4 @@
-//! Brings an added image into a pool of this host, from a pool that holds it.
+//! Copies an image into a pool of this host, from another pool that has it.
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use super::host::EngineHost;
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl EngineHost {
-    /// Tries each pool that holds the image, those of this host first, and those of silent hosts
-    /// last.
+    /// Tries to copy the image from each pool that has it: this host's pools first, and those of
+    /// unreachable hosts last.
     pub(super) async fn fetch_image(
         &self,
         id: ImageId,

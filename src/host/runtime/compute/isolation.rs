@@ -83,8 +83,9 @@ impl IsolationTask {
         if changes.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(changes)).await }
     }
 
-    /// Reports the addresses at which guests of other hosts could reach this host. Private
-    /// addresses are closed to them anyway. After an upgrade, it also reports what the guests use.
+    /// Reports the addresses at which guests of other hosts could reach this host. Guests cannot
+    /// reach private addresses anyway. After an upgrade, this also reports the services that the
+    /// guests use.
     async fn report_addresses(&self, has_service: bool) -> Result<(), String> {
         let host = &self.engines.host;
         if !host.views().compute.needs_public_addresses() {
@@ -169,7 +170,7 @@ impl IsolationTask {
         wanted
     }
 
-    /// The servers of this host for which the log should get another list of filtered packets.
+    /// Finds this host's servers whose list of filtered packets must be updated in the log.
     fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(ServerId, Vec<Filtered>)> {
         let host = &self.engines.host;
         let now = self.engines.host.clocks.now().wall;

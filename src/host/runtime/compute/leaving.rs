@@ -1,4 +1,4 @@
-//! What a host does for its servers at an orderly stop of Palisade.
+//! Prepares this host's servers for an orderly stop of Palisade.
 
 use std::time::Duration;
 
@@ -10,20 +10,22 @@ use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
 
-/// How long the engine service may take to show that it answers. It may just be restarting.
+/// How long to wait for the engine service to answer. It may just be restarting.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the engine service may take to stop all servers: the longest grace period, plus a
 /// minute.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
-/// How long the last copies of the stopped servers may take. Their phones wait meanwhile.
+/// How long the final replication of the stopped servers may take. Their phones have no service
+/// meanwhile.
 const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the host tries to take its long lease: from a majority, then from the engine service.
+/// How long the host tries to get its long lease, first from a majority and then from the engine
+/// service.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(18);
 /// How long the host waits for the other hosts to learn of its stop, and how often it checks.
 const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(50));
 
 impl EngineHost {
-    /// Takes a long lease, or stops the servers if the machine shuts down, and reports that to the
+    /// Gets a long lease, or stops the servers if the machine shuts down, and reports that to the
     /// cluster. A cluster without replicated servers needs none of this.
     pub(crate) async fn leave(&self) {
         let is_of_use = self.reconcile(|reconciler, at, _| {

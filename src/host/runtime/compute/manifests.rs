@@ -40,7 +40,7 @@ impl ManifestTask {
         Self { engines, written: Written::default(), revision: None, begun_at: Duration::ZERO }
     }
 
-    /// The manifests that the pools should hold, and those of them that must be sent.
+    /// Returns the manifests that the pools should have, and the subset that must still be sent.
     fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
         let mut wanted = Written::default();
@@ -84,7 +84,7 @@ impl BackgroundTask for ManifestTask {
         }
         let (revision, (wanted, lacking)) = {
             let compute = &host.views().compute;
-            // A service that does not answer has an alert of its own.
+            // Another alert reports an engine service that does not answer.
             if self.revision == Some(compute.revision()) || compute.capabilities_of(host.identity.host).is_err() {
                 return BackgroundTaskOutcome::ok(next);
             }

@@ -1,4 +1,5 @@
-//! The target's part in a live move: it connects the source's engine service with its own.
+//! The target host's part in a live move: it connects the source host's engine service with its
+//! own.
 
 use std::future::pending;
 use std::time::Duration;

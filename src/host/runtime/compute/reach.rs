@@ -19,12 +19,12 @@ use self::arrival::{Arrival, Reach};
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
 
-/// The pause between two health checks. The phones are woken only after the last.
+/// The pause between two health checks. The phones are woken only after the last check.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
-/// How long a machine may be silent after a live move. It need not boot.
+/// How long a VM may take to answer after a live move, in which it does not boot.
 const LIVE_LIMIT: Duration = Duration::from_secs(45);
 
-/// What the log says of the server of a move.
+/// The log's data about a server that is being moved.
 struct Moved {
     server: ServerId,
     addresses: Vec<IpAddr>,
@@ -107,14 +107,15 @@ impl EngineHost {
         !liveness.servers.iter().any(|liveness| liveness.server == server && liveness.run_millis.is_some())
     }
 
-    /// Whether the sensors have seen a server answer a request since then.
+    /// Whether the sensors have seen a server answer a request after `since`.
     fn has_served_since(&self, addresses: &[IpAddr], since: Timestamp) -> bool {
         let now = self.host.clocks.now().wall;
         let served = self.sensors.get().and_then(|sensors| sensors.summary(addresses, now).served);
         served.is_some_and(|(at, _)| since < at)
     }
 
-    /// Remembers how a server has answered before its update. Returns whether it has at all.
+    /// Records how a server answered the health check before its update. Returns whether it
+    /// answered.
     pub(super) fn note_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
@@ -136,7 +137,8 @@ impl EngineHost {
         };
         let was_reached = lock(&self.reached_before_update).contains(&task);
         let has_served = ended_at.is_some_and(|at| self.has_served_since(addresses, at));
-        // `Silent` would say that the PBX was away, and that its trunks must register again.
+        // Avoid `Silent`, which would mean that the PBX was down and that its trunks must register
+        // again.
         if was_reached && !has_served { HealthCheckResult::Unknown } else { HealthCheckResult::Answered }
     }
 }

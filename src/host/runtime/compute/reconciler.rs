@@ -23,7 +23,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// The longest time between two runs of the task.
 const LONGEST_REST: Duration = Duration::from_secs(2);
-/// How long a host that boots keeps its servers waiting for a site that does not answer.
+/// How long a booting host delays its servers while a site does not answer.
 const SITE_TIMEOUT: Duration = Duration::from_secs(10);
 const SITE_PAUSE: Duration = Duration::from_millis(250);
 
@@ -48,8 +48,8 @@ impl EngineHost {
         result
     }
 
-    /// Like [`Self::reconcile`], for a result. It wakes the background task and all callers that
-    /// wait for the reconciler.
+    /// Passes a result to the reconciler through [`Self::reconcile`]. Then wakes the background
+    /// task and all callers that wait for the reconciler.
     pub(super) fn apply_result(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
         self.reconcile(call);
         self.results.send_replace(());
@@ -71,8 +71,8 @@ impl EngineHost {
         }
     }
 
-    /// Asks a site until it answers or refuses. In its first moments a host cannot open the key of
-    /// a pairing, and its link may still be down.
+    /// Asks a site which servers it runs, and retries until the site answers or refuses. Just after
+    /// its start, a host cannot decrypt the pairing's key, and its link may still be down.
     async fn servers_at_site(&self, site: &str) -> Vec<ServerId> {
         loop {
             match self.notify_site(site, Vec::new()).await {

@@ -21,7 +21,7 @@ impl EngineHost {
         self.submit_and_await(ComputeCommand::RemoteReport(report)).await
     }
 
-    /// Returns once this host has applied the command's events.
+    /// Submits a command, and returns once this host has applied its events.
     pub(super) async fn submit_and_await(&self, command: ComputeCommand) -> Result<(), Problem> {
         let body = CommandBody::compute(command);
         let unavailable = || Problem::new(ProblemCode::TargetUnreachable, "the cluster has no leader now");

@@ -89,8 +89,8 @@ impl EngineHost {
         Ok(if let EngineResponse::Bytes(bytes) = answer { Output::Uploaded(bytes) } else { Output::Done })
     }
 
-    /// Records the findings of a tidying and the list of backups. A failed removal fails the task
-    /// only after that, and never fails the task that opens a repository.
+    /// Records the results of tidying a repository, and its list of backups. A failed removal fails
+    /// the task only after these are recorded, and never fails the task that opens a repository.
     async fn report_tidying(
         &self,
         dataset: String,

@@ -1,4 +1,4 @@
-//! Gives the engine service this host's routing, and reports its state.
+//! Sends this host's routing to the engine service, and reports the routing's state to the log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ impl RoutingTask {
         if claims.any(|claim| claim.hook.is_some()) { POLL_INTERVAL_FOR_HOOKS } else { POLL_INTERVAL }
     }
 
-    /// The routing, if it has changed or the service is to be asked again.
+    /// Returns the routing to send, if it has changed or the next poll of the service is due.
     fn due(&mut self) -> Option<Routing> {
         let host = &self.engines.host;
         let this = host.identity.host;

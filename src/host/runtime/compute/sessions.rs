@@ -121,12 +121,13 @@ impl EngineHost {
             self.admit_migration(from, session).await?;
             return Ok((self.client.open_session(request).await?, None));
         }
-        // The request does not name its caller, so it counts for the server's customer.
+        // The request does not name its caller, so the session counts against the limit of the
+        // server's customer.
         let permit = self.customer_permit(&request)?;
         Ok((self.client.open_session(request).await?, permit))
     }
 
-    /// Takes a permit for a session, if it enters a customer's server or one of its backups.
+    /// Acquires a permit for a session, if it enters a customer's server or one of its backups.
     fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
         let Some(server_id) = request.server() else { return Ok(None) };
         let customer = {
@@ -202,7 +203,8 @@ async fn relay(peer: BufReader<RawStream>, mut service: UnixStream, socket: &Soc
     let (mut from_service, mut to_service) = service.split();
     let input = async {
         if tokio::io::copy(&mut from_peer, &mut to_service).await.is_err() {
-            // The service reads no more, but its last frame must still reach the other host.
+            // The service has stopped reading. Discard the input, since the service's last frame
+            // must still reach the other host.
             tokio::io::copy(&mut from_peer, &mut tokio::io::sink()).await?;
         }
         Ok(())

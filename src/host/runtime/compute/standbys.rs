@@ -37,7 +37,7 @@ impl EngineHost {
         join_all(asked.into_iter().map(ask)).await.into_iter().collect()
     }
 
-    /// The servers of other hosts that a person has started here.
+    /// The servers of other hosts that an administrator has started on this host.
     pub(super) async fn borrowed_servers(&self) -> Vec<ServerId> {
         match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
             Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|startable| startable.epoch_token.server).collect(),
@@ -45,7 +45,8 @@ impl EngineHost {
         }
     }
 
-    /// Whether a standby runs a server of this host alone. The log learns of that a moment later.
+    /// Whether a standby is running one of this host's servers without the cluster. The log records
+    /// that only a moment later.
     pub(super) async fn runs_elsewhere(&self, id: ServerId) -> bool {
         let standbys = {
             let compute = &self.host.views().compute;

@@ -26,7 +26,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// How long a repository may take to store a state.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// Runs on the host of each dataset that keeps the cluster's state.
+/// Background task that backs up the cluster's state. It runs on the host of each dataset that
+/// stores the state.
 pub(crate) struct StateBackupTask {
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) vault: Vault,
@@ -51,7 +52,8 @@ impl StateBackupTask {
     async fn collect(&self) -> anyhow::Result<Vec<u8>> {
         let host = Arc::clone(&self.engines.host);
         let files = Arc::clone(&self.files);
-        // A host that is cut off would store an old state as the newest backup.
+        // Confirm with the leader first: a host that is cut off would store an old state as the
+        // newest backup.
         host.confirm().await.context("the cluster has no leader now")?;
         let wanted = {
             let views = host.views();

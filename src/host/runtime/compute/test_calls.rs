@@ -19,8 +19,8 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 /// The timeout of a call. A call ends by itself sooner, and another host does not wait longer for
 /// the result.
 const CALL_TIMEOUT: Duration = Duration::from_secs(29);
-/// How often a call that is known to work is tried, before its failure counts. A PBX answers its
-/// check before it has loaded its dial plan.
+/// How many times a call that has worked before is tried, until it counts as failed. A PBX answers
+/// its health check before it has loaded its dial plan.
 const ATTEMPTS: u32 = 3;
 const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -31,7 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(3);
 const MAX_AT_ONCE: usize = 4;
 
 impl EngineHost {
-    /// Calls the echo of one of this host's servers. An error says nothing about the server.
+    /// Calls the echo service of one of this host's servers. An error means that the call could not
+    /// be made, and says nothing about the server.
     pub(super) async fn call_echo(&self, id: ServerId) -> Result<TestCall, Problem> {
         let (name, nic) = {
             let compute = &self.host.views().compute;
@@ -114,7 +115,8 @@ impl EngineHost {
         }
     }
 
-    /// Repeats the report until the log has it, since the report of the step must not overtake it.
+    /// Submits the report of a test call, and retries until the log has it. The report of the
+    /// task's step must not arrive first.
     async fn report_test_call(&self, report: Report) {
         while self.report(report.clone()).await.is_err() {
             sleep(REPORT_RETRY_DELAY).await;
@@ -145,8 +147,9 @@ impl EngineHost {
 /// Makes the calls that follow a failover, a rollback or a failed call.
 pub(crate) struct TestCallTask {
     engines: Arc<EngineHost>,
-    /// When each server was last tried for each task, by the monotonic clock. The log lacks a call
-    /// that could not be made, and a retry that has failed as before.
+    /// When each server was last called for each task, by the monotonic clock. The log cannot
+    /// provide this: it records neither a call that could not be made, nor a retry that failed as
+    /// before.
     tried: BTreeMap<(ServerId, Option<TaskId>), Duration>,
 }
 

@@ -27,10 +27,11 @@ const KEPT_BYTES: usize = 4_096;
 const ASK_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the engine service may search a container for what a failed command has changed.
 const SEARCH_LIMIT: Duration = Duration::from_secs(60);
-/// A package manager must ask nothing, since the command has no input.
+/// The command's environment. It keeps a package manager from prompting, since the command has no
+/// input.
 const VARIABLES: [&str; 1] = ["DEBIAN_FRONTEND=noninteractive"];
 
-/// What the log says of an update.
+/// The log's data about an update.
 struct Update {
     server: ServerId,
     addresses: Vec<IpAddr>,
@@ -44,7 +45,8 @@ fn failed(detail: impl std::fmt::Display) -> Problem {
     Problem::new(ProblemCode::EngineFailed, detail)
 }
 
-/// Ends the watch of a container. Any failure counts as a change.
+/// Ends the session that watches a container's files, and returns whether none has changed. Any
+/// failure counts as a change.
 async fn is_unchanged(mut watch: GuestSession) -> bool {
     let _its_last_frame_says_why = watch.input.send(Frame::End).await;
     matches!(timeout(SEARCH_LIMIT, watch.output.recv()).await, Ok(Some(Frame::Exit(0))))
@@ -95,7 +97,8 @@ impl EngineHost {
         let mut output = Vec::new();
         let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
-        // The engine service refuses this for a VM, whose files it cannot see.
+        // Watch the server's files for changes. The engine service refuses this for a VM, whose
+        // files it cannot see.
         let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.server)).await;
         let exit_code = tokio::select! {
             ended = timeout(limit, self.execute(update.server, words, &mut output)) => ended.ok().transpose()?,

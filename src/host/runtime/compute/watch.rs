@@ -1,5 +1,5 @@
-//! The shell of [`projections::plan::watch`]: gives the fence agent its orders, and reports what
-//! that finds.
+//! The shell of [`projections::plan::watch`]: sends the fence agent its orders, and reports the
+//! agent's findings to the log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 const FENCE_KEY: &str = "fence key";
 /// How often the pings are checked, and how often the agent is asked while it watches a server.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
-/// How often the agent is asked otherwise.
+/// How often the agent is asked while it watches no server.
 const QUIET_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the reports of one round may take. The next round repeats those that are lost.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -14,7 +14,8 @@ use seccompiler::{
 /// The role of a process, which determines its system calls.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Calls {
-    /// Reads packets from what it has open, and writes to this channel alone. It opens nothing.
+    /// Reads packets from descriptors that are already open, and writes only to `channel`. It
+    /// cannot open anything.
     Reader { channel: RawFd },
     /// Speaks netlink, loads XDP programs, and runs `nft` and `ss`.
     Firewall,
@@ -22,11 +23,11 @@ pub(crate) enum Calls {
     Survey,
     /// Uses files and the network, and runs no program.
     Host,
-    /// Starts the others, which inherit its filter.
+    /// Starts the other processes, which inherit its filter.
     Launcher,
 }
 
-/// Threads, memory, time, signals, and reading what is open.
+/// The system calls for threads, memory, time, signals, and reading from open descriptors.
 #[rustfmt::skip]
 const BASIC: &[c_long] = &[
     SYS_read, SYS_readv, SYS_recvfrom, SYS_close, SYS_ppoll, SYS_lseek, SYS_fstat, SYS_getsockopt,
@@ -36,7 +37,7 @@ const BASIC: &[c_long] = &[
     SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_sigaltstack, SYS_getrandom,
     SYS_getpid, SYS_gettid, SYS_exit, SYS_exit_group,
 ];
-/// What any program needs to read files and to write to what it has open.
+/// The system calls that any program needs to read files and to write to open descriptors.
 #[rustfmt::skip]
 const ORDINARY: &[c_long] = &[
     SYS_openat, SYS_pread64, SYS_preadv, SYS_getdents64, SYS_newfstatat, SYS_statx, SYS_statfs,
@@ -45,14 +46,15 @@ const ORDINARY: &[c_long] = &[
     SYS_mmap, SYS_mprotect, SYS_prctl, SYS_prlimit64, SYS_getrusage, SYS_sysinfo, SYS_uname,
     SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_getppid, SYS_capget,
 ];
-/// Using and polling sockets. A separate rule limits which sockets can be created.
+/// The system calls for using and polling sockets. A separate rule limits which sockets can be
+/// created.
 #[rustfmt::skip]
 const NETWORK: &[c_long] = &[
     SYS_socketpair, SYS_bind, SYS_connect, SYS_setsockopt, SYS_getpeername, SYS_shutdown,
     SYS_sendmmsg, SYS_recvmmsg, SYS_epoll_create1, SYS_epoll_ctl, SYS_epoll_pwait, SYS_eventfd2,
     SYS_wait4, SYS_waitid,
 ];
-/// Serving, and changing files.
+/// The system calls for accepting connections and changing files.
 #[rustfmt::skip]
 const HOST: &[c_long] = &[
     SYS_listen, SYS_accept4, SYS_pwrite64, SYS_pwritev, SYS_fsync, SYS_fdatasync, SYS_syncfs,
@@ -60,9 +62,9 @@ const HOST: &[c_long] = &[
     SYS_fchmod, SYS_fchmodat, SYS_fchown, SYS_fchownat, SYS_utimensat, SYS_copy_file_range,
     SYS_splice, SYS_getpriority, SYS_setpriority,
 ];
-/// Running programs, and XDP.
+/// The system calls for running programs, and for XDP.
 const FIREWALL: &[c_long] = &[SYS_execve, SYS_clone, SYS_chdir, SYS_set_tid_address, SYS_kill, SYS_bpf];
-/// What a new process needs until it has confined itself.
+/// The system calls that a new process needs until it has confined itself.
 #[rustfmt::skip]
 const LAUNCHER: &[c_long] = &[
     SYS_socket, SYS_umask, SYS_getpriority, SYS_setpriority, SYS_capset, SYS_seccomp, SYS_tgkill,
@@ -100,7 +102,8 @@ mod arch {
 /// A comparison of one argument, by its position.
 struct Argument(u8, SeccompCmpOp, i64);
 
-/// Calls with their rules, of which one must match; without rules a call always passes.
+/// The allowed system calls with their rules. One rule must match; a call without rules is always
+/// allowed.
 #[derive(Default)]
 struct Allowed(BTreeMap<c_long, Vec<SeccompRule>>);
 
@@ -119,7 +122,7 @@ impl Allowed {
         Ok(())
     }
 
-    /// Allows a call with one of these values at this position.
+    /// Allows a call if its argument at position `at` has one of these values.
     fn with(&mut self, call: c_long, at: u8, values: &[c_int]) -> anyhow::Result<()> {
         values.iter().try_for_each(|value| self.when(call, [Argument(at, Eq, (*value).into())]))
     }
@@ -141,12 +144,13 @@ pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
 fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
     let mut allowed = Allowed::default();
     allowed.always(&[BASIC, arch::BASIC]);
-    // Threads, but no processes; and signals to itself, for an abort.
+    // Allow creating threads but not processes, and signalling the process itself, which an abort
+    // needs.
     allowed.when(SYS_clone, [Argument(0, MaskedEq(CLONE_THREAD as u64), CLONE_THREAD.into())])?;
     allowed.when(SYS_tgkill, [Argument(0, Eq, std::process::id().into())])?;
     if !matches!(calls, Calls::Reader { .. }) {
         allowed.always(&[ORDINARY, arch::ORDINARY]);
-        // These two ioctls could inject input into a terminal.
+        // Allow all ioctls except these two, which could inject input into a terminal.
         allowed.when(SYS_ioctl, [Argument(1, Ne, TIOCSTI as i64), Argument(1, Ne, TIOCLINUX as i64)])?;
     }
     match calls {
@@ -155,7 +159,7 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
         Calls::Firewall => {
             allowed.always(&[NETWORK, FIREWALL]);
             allowed.with(SYS_socket, 0, &[AF_NETLINK])?;
-            // The C library asks for the number of a device through such a socket.
+            // The C library needs such a socket to look up the index of a network device.
             let is_datagram = Argument(1, MaskedEq(0xf), SOCK_DGRAM.into());
             allowed.when(SYS_socket, [Argument(0, Eq, AF_UNIX.into()), is_datagram])?;
         }
@@ -173,8 +177,9 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
     Ok(allowed)
 }
 
-/// A write to a capture's socket would send a frame, and a copy of that socket could take the
-/// channel's number. So a reader can do neither.
+/// Adds the rules for a packet reader. It may not write to a capture socket, which would send a
+/// frame. Nor may it duplicate that socket, since the copy could get the channel's descriptor
+/// number.
 fn reader(allowed: &mut Allowed, channel: RawFd) -> anyhow::Result<()> {
     for call in [SYS_write, SYS_writev, SYS_sendto] {
         allowed.with(call, 0, &[channel, STDERR_FILENO])?;
@@ -183,7 +188,7 @@ fn reader(allowed: &mut Allowed, channel: RawFd) -> anyhow::Result<()> {
         allowed.when(call, [Argument(2, MaskedEq(PROT_EXEC as u64), 0)])?;
     }
     allowed.with(SYS_prctl, 0, &[PR_SET_NAME])?;
-    // What libpcap needs to change its filter, and to see that a device is gone.
+    // libpcap needs these calls to change its filter, and to notice that a device is gone.
     allowed.with(SYS_fcntl, 1, &[F_GETFD, F_GETFL, F_SETFL])?;
     allowed.with(SYS_setsockopt, 1, &[SOL_SOCKET])?;
     allowed.when(SYS_ioctl, [Argument(1, Eq, SIOCGIFFLAGS as i64)])
@@ -202,7 +207,7 @@ mod tests {
 
     /// Which of these work in a thread with the filter: opening a file, making a socket, running a
     /// program, writing to the channel, and writing to another socket.
-    fn works(calls: impl FnOnce(RawFd) -> Calls) -> [bool; 5] {
+    fn permitted_operations(calls: impl FnOnce(RawFd) -> Calls) -> [bool; 5] {
         let (mut channel, mut other) = UnixStream::pair().unwrap();
         let calls = calls(channel.as_raw_fd());
         let tried = std::thread::spawn(move || {
@@ -221,10 +226,10 @@ mod tests {
 
     #[test]
     fn each_filter_allows_its_role_and_no_other() {
-        assert_eq!(works(|channel| Calls::Reader { channel }), [false, false, false, true, false]);
-        assert_eq!(works(|_| Calls::Survey), [true, false, false, true, true]);
-        assert_eq!(works(|_| Calls::Firewall), [true, false, true, true, true]);
-        assert_eq!(works(|_| Calls::Host), [true, true, false, true, true]);
+        assert_eq!(permitted_operations(|channel| Calls::Reader { channel }), [false, false, false, true, false]);
+        assert_eq!(permitted_operations(|_| Calls::Survey), [true, false, false, true, true]);
+        assert_eq!(permitted_operations(|_| Calls::Firewall), [true, false, true, true, true]);
+        assert_eq!(permitted_operations(|_| Calls::Host), [true, true, false, true, true]);
     }
 
     #[test]

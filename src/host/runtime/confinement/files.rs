@@ -8,12 +8,13 @@ use landlock::{
     RulesetStatus, path_beneath_rules,
 };
 
-/// The rights up to this version are restricted. Later ones are about devices and sockets, which
-/// the filter of system calls covers.
+/// The Landlock ABI version whose access rights are restricted. Later versions add rights for
+/// devices and sockets, which the seccomp filter covers.
 const VERSION: ABI = ABI::V3;
 /// Where programs such as `nft` and their libraries are.
 const PROGRAMS: [&str; 5] = ["/usr", "/bin", "/sbin", "/lib", "/lib64"];
-/// What these programs and the loader of the XDP program read. Not all of `/etc`: keys are there.
+/// The paths that programs such as `nft` and the XDP loader read. Most of `/etc` is left out, since
+/// it contains keys.
 const FACTS: [&str; 9] = [
     "/proc",
     "/sys",
@@ -26,15 +27,16 @@ const FACTS: [&str; 9] = [
     "/etc/localtime",
 ];
 
-/// What a process may do with files, besides those that it has open.
+/// What a process may do with files, apart from those that it already has open.
 pub(crate) enum Files {
-    /// Nothing.
+    /// Open no file.
     None,
     /// Run the system's programs, and read the kernel's information files.
     Programs,
-    /// Read what its user may, write only at and below these paths, and run nothing.
+    /// Read everything that the process's user may, write only at and below these paths, and run
+    /// nothing.
     WriteOnlyIn(Vec<PathBuf>),
-    /// Everything that its user may: Landlock would hide the open files of other programs.
+    /// No restriction, because Landlock would hide the open files of other programs.
     All,
 }
 
@@ -68,7 +70,8 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
     })
 }
 
-/// Before Linux 5.19, Landlock forbids moving a file to another folder, whatever the rules say.
+/// Whether Landlock can allow moving a file to another folder. Before Linux 5.19 it forbids that,
+/// whatever the rules say.
 fn can_allow_moves() -> bool {
     Ruleset::default().set_compatibility(CompatLevel::HardRequirement).handle_access(AccessFs::Refer).is_ok()
 }

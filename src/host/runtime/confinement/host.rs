@@ -33,8 +33,9 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     Rights { capabilities, calls: Calls::Host, files: Files::WriteOnlyIn(written) }
 }
 
-/// Where the host writes: its data, of which parts may be links to other disks; the folders of its
-/// certificates and keys, which it renews; and the log file, which it makes again after a rotation.
+/// The paths that the host writes to. These are its data directory, parts of which may be links to
+/// other disks; the folders of the certificates and keys that it renews; and the log file, which it
+/// creates again after a rotation.
 fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
     let entries = fs::read_dir(&config.data).into_iter().flatten().flatten().take(MAX_ENTRIES);
     let mut places: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
@@ -71,8 +72,8 @@ fn read(config: &Config) -> Vec<PathBuf> {
     files.into_iter().cloned().collect()
 }
 
-/// Whether a file, or a folder on the way to it, belongs neither to this user nor to root. Root
-/// then needs its capabilities for files.
+/// Whether a file, or one of its parent folders, belongs neither to this user nor to root. Root
+/// then needs its file capabilities.
 fn has_other_owner(path: &Path) -> bool {
     let user_id = rustix::process::geteuid().as_raw();
     let is_other = |path: &Path| path.metadata().is_ok_and(|found| ![0, user_id].contains(&found.uid()));

@@ -1,5 +1,6 @@
-//! The blocks at single telephone systems: those of the log, and the provisional ones of this
-//! host's sensors. Where both exist, the kernel has the later end and the phones of both.
+//! The blocks that apply to a single telephone system: those from the log, and the provisional ones
+//! from this host's sensors. Where both exist, the kernel gets the later expiry and spares the
+//! phones of both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -15,7 +16,7 @@ use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
 /// The most provisional blocks at systems. Together they spare at most [`MAX_SPARED`] phones.
 const MAX_PROVISIONAL: usize = 4_096;
 
-/// The blocks at systems, each with its end and its phones.
+/// The blocks at single telephone systems, each with its expiry and the phones that it spares.
 #[derive(Default)]
 pub(super) struct BlocksAtSystems {
     decided: SystemBlocks,
@@ -24,7 +25,7 @@ pub(super) struct BlocksAtSystems {
 
 impl BlocksAtSystems {
     /// Blocks a source at a system until the log has decided, and returns the changes for the
-    /// kernel. If the limit leaves no space to spare all its phones, nothing is blocked.
+    /// kernel. If sparing all its phones would exceed the limit, nothing is blocked.
     pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
         self.provisional.retain(|_, held| now < held.until);
         let spared: usize = self.provisional.values().map(|held| held.phones.len()).sum();
@@ -68,7 +69,7 @@ impl BlocksAtSystems {
         self.provisional.clear();
     }
 
-    /// What the kernel should hold. This renews the provisional blocks.
+    /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> SystemBlocks {
         let all = self.decided.keys().chain(self.provisional.keys());
         all.filter_map(|at| Some((*at, self.wanted(*at, now)?))).collect()

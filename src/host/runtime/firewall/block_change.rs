@@ -1,4 +1,4 @@
-//! Describes the kernel's blocks to the sensors, which check that these have their effect.
+//! Describes the kernel's blocks to the sensors, which check that the blocks are effective.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,13 +9,13 @@ use log_format::time::Timestamp;
 use projections::plan::firewall::AtSystem;
 use sensors::{BlockChange, Reach};
 
-/// How long the sensors check a block that has no end in the kernel. Each convergence sends it
-/// again.
+/// How long the sensors check a block that never expires in the kernel. Each convergence (a full
+/// comparison of kernel and plan) sends the block again.
 const UNTIL_RESENT: Duration = Duration::from_secs(600);
 /// The only length of a blocked IPv6 network that sensors check.
 const CHECKED_PREFIX_LENGTH: u8 = 64;
 
-/// What these changes mean for the sensors.
+/// Converts changes of the kernel's blocks into changes for the sensors.
 pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
     let mut block_changes = Vec::new();
     for change in changes {
@@ -84,7 +84,7 @@ const fn reach_of(at: AtSystem) -> Reach {
     }
 }
 
-/// The address of a denied network that is a single one.
+/// Returns the address of a denied network that consists of a single address.
 fn single(network: &IpNet) -> Option<IpAddr> {
     (network.prefix_len() == network.max_prefix_len()).then(|| network.addr())
 }

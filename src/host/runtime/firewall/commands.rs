@@ -21,7 +21,7 @@ const MAX_COMMANDS: usize = 16_384;
 
 pub(crate) enum FirewallCommand {
     Change {
-        /// Boxed, since the queue takes the memory for all its commands from the start.
+        /// Boxed, since the queue allocates memory for its full capacity up front.
         change: Box<FirewallChange>,
         upto: LogIndex,
     },
@@ -79,18 +79,18 @@ pub(crate) enum FirewallCommand {
     Stop,
 }
 
-/// A sensor's block at one system.
+/// A sensor's block of a source at a single telephone system.
 pub(crate) struct ProvisionalAtSystem {
     pub(crate) at: AtSystem,
     pub(crate) sparing: Sparing,
-    /// As for [`FirewallHandle::provisional`].
+    /// The monotonic time of the packet that triggered the rule, if it came just now.
     pub(crate) triggered_at: Option<Duration>,
 }
 
-/// How long a test waits for the thread, which may be converging full sets.
+/// How long a protection test waits for the thread, which may be busy converging large sets.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why a test cannot drop anything.
+/// Why the firewall cannot drop the packets of a protection test.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProbeRefusal {
     /// This host's configuration switches the firewall off.
@@ -130,7 +130,7 @@ impl CommandReceiver {
         self.commands.recv_timeout(within)
     }
 
-    /// The commands that are queued already.
+    /// Returns the commands that are already queued, without waiting.
     pub(crate) fn ready(&self) -> impl Iterator<Item = FirewallCommand> {
         self.commands.try_iter()
     }
@@ -165,8 +165,8 @@ impl FirewallHandle {
         self.offer(FirewallCommand::ProvisionalPair { pair, lasts });
     }
 
-    /// Blocks a source from which phones work at the system that it attacks, until the log has
-    /// decided.
+    /// Blocks a source with working phones only at the telephone system that it attacks, until the
+    /// log has decided.
     pub(crate) fn provisional_at_system(&self, block: ProvisionalAtSystem) {
         self.offer(FirewallCommand::ProvisionalAtSystem(Box::new(block)));
     }
@@ -218,9 +218,10 @@ impl FirewallHandle {
         self.offer(FirewallCommand::PauseFastPath { lasts });
     }
 
-    /// Drops what this port sends over UDP, for a test of this host, even if the address is
-    /// allowed; for at most [`PROBE_LONGEST`](actuators::firewall::PROBE_LONGEST). Blocks
-    /// the calling thread until the kernel drops it.
+    /// Drops the UDP packets from this address and port for a protection test, even if the address
+    /// is allowlisted. The drop ends after at most
+    /// [`PROBE_LONGEST`](actuators::firewall::PROBE_LONGEST). Blocks the calling thread until the
+    /// kernel has the rule.
     pub(crate) fn probe(&self, source: SocketAddr, lasts: Duration) -> Result<(), ProbeRefusal> {
         self.ask(|reply| FirewallCommand::Probe { source, lasts, reply })
     }
@@ -235,7 +236,7 @@ impl FirewallHandle {
         command: impl FnOnce(SyncSender<Result<(), ProbeRefusal>>) -> FirewallCommand,
     ) -> Result<(), ProbeRefusal> {
         let (reply, answer) = sync_channel(1);
-        // Not counted as dropped: the plan knows nothing of tests.
+        // A full queue does not count as a lost command here, since tests are not part of the plan.
         self.sender.try_send(command(reply)).map_err(|_| ProbeRefusal::Silent)?;
         answer.recv_timeout(TIMEOUT).unwrap_or(Err(ProbeRefusal::Silent))
     }

@@ -20,15 +20,16 @@ use crate::runtime::workers::{Worker, Workers};
 const MAX_WAITING: usize = 4_096;
 /// Sources blocked within this time are handled together.
 const BATCH_WINDOW: Duration = Duration::from_millis(100);
-/// How much longer a pause is than the work before it.
+/// The pause after a batch is this many times as long as the batch took.
 const PAUSE_FACTOR: u32 = 20;
-/// How long the process waits for further blocks.
+/// How long the idle process waits for further blocks before it ends.
 const IDLE: Duration = Duration::from_secs(30);
 
 /// A source, and the ports to which its connections are ended. An empty list means all ports.
 pub(crate) type Blocked = (IpAddr, Arc<[PortRange]>);
 
-/// Starts the thread that feeds the process; it ends with the last sender.
+/// Starts the thread that sends blocked sources to the process. The thread ends when the last
+/// sender is dropped.
 pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked>> {
     let (sender, blocked) = sync_channel(MAX_WAITING);
     std::thread::Builder::new().name("flows".to_owned()).spawn(move || run(&workers, &blocked))?;

@@ -1,4 +1,4 @@
-//! Reads what the kernel has dropped, and by what, for monitoring.
+//! Reads the kernel's counters of dropped packets, for monitoring.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(crate) struct Counters {
     fast_path: FastPathState,
     /// The state of the fast path, with the packets that it dropped: nftables does not count these.
     pub(crate) fast_path_text: String,
-    /// When they are read again, by the monotonic clock.
+    /// When to read the counters again, by the monotonic clock.
     pub(crate) next: Duration,
 }
 
@@ -26,12 +26,11 @@ impl Counters {
         Self { fast_path: FastPathState::Off, fast_path_text: String::new(), next: Duration::ZERO }
     }
 
-    /// Whether they are to be read now.
     pub(crate) fn are_due(&self, host: &HostHandle) -> bool {
         self.next <= host.clocks.now().monotonic
     }
 
-    /// Reads them if that is due.
+    /// Reads the kernel's counters, if the next reading is due.
     pub(crate) fn read(
         &mut self,
         firewall: Option<&mut FirewallProcess>,
@@ -76,7 +75,7 @@ fn drop_counters(DropCount { set, packets, bytes }: DropCount) -> DropCounters {
     DropCounters { set, packets, bytes }
 }
 
-/// Adds what a convergence had to correct.
+/// Adds to `sum` the differences between kernel and plan that a convergence had to correct.
 pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftCounters) {
     let Drift { added, renewed, removed, refused: _, table } = drift;
     let more =

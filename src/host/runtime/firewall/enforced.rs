@@ -1,8 +1,8 @@
-//! Informs the sensors which sources the kernel drops, so that they skip these packets early,
-//! and notice a system that answers them all the same.
+//! Informs the sensors which sources the kernel drops. The sensors skip these packets early, and
+//! notice if a telephone system still answers them.
 //!
-//! A sensor learns of a change at once: an attacker who is released counts as a new source from his
-//! next attempt. A sensor whose queue is full treats all sources as not blocked until the next
+//! A sensor learns of a change at once, so a released attacker counts as a new source from its next
+//! attempt. A sensor whose queue is full treats all sources as not blocked until the next
 //! convergence sends the complete list.
 
 use std::collections::BTreeMap;
@@ -26,11 +26,12 @@ pub(crate) type SourceChange = (IpAddr, SourceState);
 /// What the kernel does with a source's packets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SourceState {
-    /// Drops all of them until this time.
+    /// The kernel drops all packets of the source until this time.
     Dropped(Timestamp),
-    /// Accepts some or all of them; the sensor keeps its counts.
+    /// The kernel accepts some or all packets of the source. The sensor keeps its counts.
     Watched,
-    /// Accepts them again: the source was released, or its block has ended.
+    /// The kernel accepts the packets again, because the source was released or its block has
+    /// ended.
     Released,
 }
 
@@ -39,9 +40,9 @@ pub(crate) enum SourceState {
 pub(crate) enum BlockUpdate {
     /// These sources changed.
     Changed(Arc<[SourceChange]>),
-    /// The kernel drops exactly these, each until its time.
+    /// The complete list of sources that the kernel drops, each with its expiry.
     All(Arc<BTreeMap<IpAddr, Timestamp>>),
-    /// These blocks of any kind have changed, whose effect the sensors check.
+    /// Changes to the blocks, of any kind, whose effect the sensors check.
     Checked(Arc<[BlockChange]>),
     /// The complete list of blocks whose effect the sensors check.
     AllChecked(Arc<[BlockChange]>),
@@ -54,14 +55,13 @@ struct Subscription {
     is_behind: Arc<AtomicBool>,
 }
 
-/// Sends updates, on the firewall's thread.
+/// Sends updates from the firewall's thread to the sensors.
 #[derive(Clone, Default)]
 pub(crate) struct BlockFeed {
     subscriptions: Arc<Mutex<Vec<Subscription>>>,
 }
 
 impl BlockFeed {
-    /// Subscribes a sensor.
     pub(crate) fn subscribe(&self) -> Subscriber {
         let (sender, updates) = sync_channel(MAX_UPDATES);
         let is_behind = Arc::new(AtomicBool::new(false));

@@ -134,8 +134,8 @@ impl CallRecords {
             let Some(queue) = entry(waiting, signal.hop.system.ip()) else { continue };
             if queue.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
                 let size = size_of::<Signal>() + signal.text.len();
-                queue.bytes = queue.bytes + size;
-                *bytes = *bytes + size;
+                queue.bytes += size;
+                *bytes += size;
                 queue.signals.push(signal);
             } else {
                 queue.skipped = queue.skipped.saturating_add(1);

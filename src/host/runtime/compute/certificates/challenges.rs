@@ -14,8 +14,7 @@ use crate::runtime::compute::host::EngineHost;
 /// The machines that the names of a certificate may resolve to.
 pub(super) struct ChallengeTargets {
     server: Option<(HostId, ServerId)>,
-    /// The hosts that receive the authority's requests before the server's host does, or instead of
-    /// it.
+    /// The hosts that receive the CA's requests before the server's host does, or instead of it.
     hosts: Vec<HostId>,
 }
 
@@ -51,8 +50,8 @@ impl ChallengeTargets {
     }
 }
 
-/// The presented challenges. Each lasts as long as its session, so a leader that dies leaves no
-/// firewall rule and no DNS record behind.
+/// The presented challenges. Each ends with its session, so a leader that dies leaves no firewall
+/// rule and no DNS record behind.
 pub(super) struct Challenges<'a> {
     engines: &'a EngineHost,
     targets: &'a ChallengeTargets,

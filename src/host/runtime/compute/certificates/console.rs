@@ -52,7 +52,8 @@ impl ConsoleCertificateTask {
         Self { engines, console, shown: BTreeMap::new() }
     }
 
-    /// Drops the names that were removed, and returns the certificates that the console lacks.
+    /// Forgets the names that were removed, and returns the certificates that the console does not
+    /// have yet.
     fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();

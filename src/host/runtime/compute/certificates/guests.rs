@@ -1,5 +1,5 @@
-//! Puts certificates into this host's servers. Each start gets the newest one again, since the
-//! disk may come from before a renewal.
+//! Installs certificates in this host's servers. The newest certificate is installed again after
+//! each start, since the server's disk may be older than the last renewal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl GuestCertificateTask {
             .collect()
     }
 
-    /// Returns whether the server was seen to show the certificate.
+    /// Installs a certificate in its server. Returns whether the server was seen to present it.
     async fn install(&self, Due { subject, issued, .. }: &Due) -> anyhow::Result<bool> {
         let pem = self.engines.open_certificate(issued).await?;
         let request = script(subject.id, include_str!("install.sh"));

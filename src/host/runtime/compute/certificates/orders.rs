@@ -20,8 +20,8 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 /// The purpose under which the account's key is encrypted.
 pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// The pause after an order that the log has not recorded. The authority counts each order against
-/// its rate limit.
+/// The pause after an order that the log has not recorded. The CA counts each order against its
+/// rate limit.
 const PAUSE_WITHOUT_LOG: Duration = Duration::from_secs(300);
 const MAX_ORDER_TIME: Duration = Duration::from_secs(1_800);
 
@@ -31,7 +31,7 @@ struct Due {
     account: AcmeSet,
     server: Option<Subject>,
     names: Vec<String>,
-    /// One of the names that belongs to another customer, if there is one.
+    /// A name in the certificate that belongs to another customer, if there is one.
     foreign_name: Option<String>,
     former: Option<CertificateIssued>,
     targets: ChallengeTargets,
@@ -151,7 +151,7 @@ impl EngineHost {
         AcmeClient::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
     }
 
-    /// Makes or updates the account at an authority, and returns its key.
+    /// Creates or updates the ACME account at a CA, and returns the account's key.
     pub(in crate::runtime::compute) async fn register_account(
         &self,
         settings: AcmeSettings,

@@ -21,7 +21,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
-/// How long the task counts as failed after a refusal, so that its alert reaches a person.
+/// How long the task counts as failed after a refusal, so that an administrator sees its alert.
 const REFUSAL_SHOWN: Duration = Duration::from_secs(86_400);
 const MAX_REVOCATION_TIME: Duration = Duration::from_secs(120);
 

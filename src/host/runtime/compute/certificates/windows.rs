@@ -1,5 +1,5 @@
-//! The leader asks the authority when it wants each certificate renewed, which is early after a
-//! revocation (ARI, RFC 9773).
+//! The leader asks the CA when each certificate should be renewed (ARI, RFC 9773). After a
+//! revocation, the CA asks for an early renewal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use projections::decide::{CertificateCommand, ComputeCommand};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The bounds to which an authority's `Retry-After` is clamped.
+/// The bounds to which a CA's `Retry-After` is clamped.
 const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
-/// The wait if the authority requests none, or does not answer.
+/// The interval between polls if the CA sends no `Retry-After`, or does not answer.
 const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(crate) struct RenewalWindowTask {
     engines: Arc<EngineHost>,
-    /// When the authority is asked next about each certificate.
+    /// When to poll the CA next about each certificate.
     next_polls: BTreeMap<SecretId, Timestamp>,
 }
 
@@ -65,7 +65,8 @@ impl RenewalWindowTask {
         let settings = &views.compute.acme()?.settings;
         let all = views.compute.certificates().filter_map(|certificate| certificate.record.issued.as_ref());
         let all = Vec::from_iter(all.filter(|certificate_issued| certificate_issued.directory == settings.directory && now < certificate_issued.renew_at));
-        // An authority that finds each new certificate overdue causes no more than one order in that time.
+        // Delay a new certificate's first poll. A CA that finds each new certificate overdue then
+        // causes only one order per delay.
         let first = |certificate_issued: &CertificateIssued| {
             (certificate_issued.pem.key, before.get(&certificate_issued.pem.key).copied().unwrap_or(now.after(WAITS.0)))
         };

@@ -25,19 +25,20 @@ pub(super) struct Arrival {
     answered_unknown_sources: bool,
     boot_limit: Duration,
     timeout: Duration,
-    /// The present finding, and how long the wait had lasted when it began.
+    /// The current result, and how long the wait had lasted when that result first appeared.
     finding: Option<(Reach, Duration)>,
 }
 
 impl Arrival {
-    /// A provider's hook may take minutes until the gateway knows the address.
+    /// Starts the wait. With `is_moved_by_hook`, a provider's hook moves the address, and the
+    /// gateway may take minutes to learn it.
     pub(super) fn new(answered_unknown_sources: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
         let timeout = if is_moved_by_hook { boot_limit } else { TIMEOUT };
         Self { answered_unknown_sources, boot_limit, timeout, finding: None }
     }
 
-    /// Returns the verdict once there is one. `has_served`: the server has answered a phone on this
-    /// host.
+    /// Records one round of health checks, and returns the verdict once there is one. `has_served`
+    /// says whether the server has answered a phone on this host.
     pub(super) fn see(
         &mut self,
         reach: Reach,

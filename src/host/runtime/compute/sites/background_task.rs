@@ -1,5 +1,5 @@
-//! Background task with which the leader of a source polls its sites, and sends them lists and the
-//! states of servers.
+//! Background task of the source cluster's leader. It polls the sites, and sends them the
+//! blocklist, the allowlist and the states of servers.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,10 +28,10 @@ const STATES_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 /// The most blocked networks that a site gets.
 const MAX_BLOCKS: usize = 300_000;
 
-/// The lists that a site has last been offered.
+/// The last attempt to send the lists to a site.
 #[derive(Clone, Copy)]
 struct Sent {
-    /// The monotonic time of the offer.
+    /// The monotonic time of the attempt.
     at: Duration,
     /// The hash of the lists, and when the site accepted them.
     accepted: Option<([u8; 32], Duration)>,
@@ -49,7 +49,7 @@ impl SiteTask {
         Self { engines, sent: BTreeMap::new(), reported: Mutex::new(BTreeMap::new()) }
     }
 
-    /// The blocks of whole addresses and networks, and the allowlist.
+    /// Builds the request with the allowlist and the blocks of whole addresses and networks.
     fn lists(&self) -> SiteRequest {
         let host = &self.engines.host;
         let views = host.views();
@@ -82,7 +82,7 @@ impl SiteTask {
     /// alert of its own, so only refused lists are a problem here.
     async fn sync_site(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
-        // The states go first, or the site would restart a deleted server whose failback is no
+        // Send the states first, or the site would restart a deleted server whose failback is no
         // longer open.
         self.send_states(name, now).await;
         let answers = self.engines.follow_site(name).await.is_ok();

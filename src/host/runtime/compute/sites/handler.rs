@@ -32,17 +32,17 @@ use crate::shared_files::SharedFiles;
 
 /// The most connections of one source at once: its transfers, and a few other requests.
 const MAX_CONNECTIONS: usize = MAX_OFFERS + 4;
-/// The maximum size of a request from a cluster that is not paired. The next constant limits its
-/// time.
+/// The maximum size of a request from a cluster that is not paired.
 const MAX_UNPAIRED_BYTES: usize = 1 << 10;
+/// How long a cluster that is not paired may take for its request.
 const UNPAIRED_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a paired cluster may take for its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a server may take to stop and to get its snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(MAX_GRACE as u64 + 300);
-/// How often the log is read while a snapshot is awaited. The next constant says how often the
-/// source gets a keepalive.
+/// How often the log is read while a snapshot is awaited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often the source gets a keepalive while a snapshot is awaited.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The most failbacks that one request names.
 const MAX_FAILBACKS: usize = 3_000;
@@ -55,7 +55,7 @@ pub(crate) struct SiteHandler {
     permits: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
 }
 
-/// A snapshot that a source wants back, of a server with this id here.
+/// A snapshot that a source wants to fetch back. The server is named by its id at this site.
 struct WantedSnapshot {
     server: ServerId,
     point: RecoveryPointId,
@@ -101,7 +101,7 @@ impl PairingHandler for SiteHandler {
     }
 }
 
-/// What follows the answer on a connection. It holds the connection's permit.
+/// The work that follows the answer on a connection. It owns the connection's permit.
 enum FollowUp {
     Nothing,
     Receive(Box<Offer>, Permit),
@@ -266,7 +266,7 @@ impl SiteHandler {
         Some(SiteInventory { quota_bytes: policy.quota_bytes, used_bytes, points: points.collect() })
     }
 
-    /// Keeps the source's lists. Returns `false` if its last ones came only a moment ago.
+    /// Stores the source's lists. Returns `false` if the previous lists arrived too recently.
     async fn keep_lists(
         &self,
         site: &Site,
@@ -302,7 +302,7 @@ impl SiteHandler {
         self.engines.report_remote(lists).await.map(|()| true)
     }
 
-    /// Refuses a transfer unless this host holds the source's replicas.
+    /// Refuses a transfer unless the source's replicas are stored on this host.
     fn require_own_host(&self, site: &Site) -> Result<(), Problem> {
         let holder =
             site.policy().map(|policy| policy.host).filter(|host| *host != self.engines.local_host_id());
@@ -417,7 +417,7 @@ async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Resu
     wire::send(stream, message).await.map(|()| FollowUp::Nothing)
 }
 
-/// A transfer into this pool or out of it, as this host's engine service knows it.
+/// Describes a transfer into or out of a pool for this host's engine service.
 fn transfer_of(epoch_token: EpochToken, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(point.get()),

@@ -20,7 +20,7 @@ const VERSION: &str = "S1";
 /// The purpose under which a cluster's key for a pairing is encrypted.
 const PAIRING_KEY: &str = "key of a pairing with a site";
 
-/// What a site's administrator hands to that of a source.
+/// The invitation to pair, which a site's administrator gives to the source's administrator.
 #[derive(Clone, PartialEq, Eq)]
 struct Invitation {
     id: PairingId,
@@ -31,7 +31,7 @@ struct Invitation {
 }
 
 impl Invitation {
-    /// A checksum that catches a typing mistake before it can be taken for another site or another
+    /// Computes a checksum, so that a typing mistake is not mistaken for another site or another
     /// secret.
     fn check_digits(&self) -> String {
         let hash = Sha256::new().chain_update(self.id.get()).chain_update(self.pin).chain_update(self.secret);
@@ -49,8 +49,8 @@ impl fmt::Display for Invitation {
 impl FromStr for Invitation {
     type Err = Problem;
 
-    /// Mail programs break lines and add quotes, so those are ignored. The text is a secret, and is
-    /// not quoted in the error.
+    /// Parses an invitation, ignoring the line breaks and quote marks that mail programs add. The
+    /// text is a secret, so the error does not quote it.
     fn from_str(text: &str) -> Result<Self, Problem> {
         let is_noise = |letter: &char| letter.is_whitespace() || "\"'`<>\u{feff}\u{200b}".contains(*letter);
         let text: String = text.chars().filter(|letter| !is_noise(letter)).collect();

@@ -41,7 +41,7 @@ pub(super) fn split_address(address: &str) -> Option<(&str, u16)> {
         .then_some((host, port.parse().ok().filter(|port| *port != 0)?))
 }
 
-/// A site, and what it takes to connect to it.
+/// A site, with everything that is needed to connect to it.
 pub(super) struct Target {
     pub(super) name: String,
     pub(super) address: String,
@@ -91,14 +91,14 @@ impl Target {
         timeout(REQUEST_TIMEOUT, self.open(request)).await.map_err(late)?.map(|(_, answer)| answer)
     }
 
-    /// Puts the site's name into the error of a transfer, which knows only a source and a target.
+    /// Adds the site's name to the error of a transfer, which speaks only of "source" and "target".
     fn named(&self, other: &str, problem: Problem) -> Problem {
         let detail = problem.detail.strip_prefix(other).map(|rest| format!("the site {}{rest}", self.name));
         Problem::new(problem.code, detail.unwrap_or(problem.detail))
     }
 }
 
-/// Whether a site has answered, but has no key for the pairing or another one.
+/// Whether a site has answered, but has no key or a different key for the pairing.
 fn is_refused_handshake(error: &std::io::Error) -> bool {
     matches!(error.kind(), std::io::ErrorKind::UnexpectedEof | std::io::ErrorKind::InvalidData)
 }
@@ -200,7 +200,8 @@ impl EngineHost {
         self.target(site).await?.ask(&SiteRequest::Servers(servers)).await
     }
 
-    /// Records which servers a person has switched off at a site, so that their failback starts none.
+    /// Records which servers a user has switched off at a site, so that their failback does not
+    /// start them.
     async fn follow_power_at_site(&self, site: &str) {
         let has_any = {
             let compute = &self.host.views().compute;

@@ -1,8 +1,8 @@
-//! The requests of a source, and how they and their answers travel.
+//! The wire format of a source's requests and a site's answers.
 //!
-//! A message is JSON in the `Data` frames of a session, and then `End`. `Failed` stands in place of
-//! an answer, and an empty `Data` frame says that the answer is still to come. Servers have the ids
-//! that they have at the source.
+//! A message is JSON in the `Data` frames of a session, followed by `End`. A `Failed` frame
+//! replaces an answer, and an empty `Data` frame means that the answer is still to come. Servers
+//! are named by their ids at the source.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Judges whether a server serves after an update as it did before. It reads no clock.
+//! Judges whether a server works as well after an update as it did before. This module reads no
+//! clock.
 
 use std::time::Duration;
 
@@ -28,17 +29,17 @@ pub(super) fn serving(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
     }
 }
 
-/// The trunks that are registered, and with `since` those that have registered again by then.
+/// Counts the registered trunks. With `since`, only registrations after that time count.
 fn registered(summary: &Summary, since: Option<Timestamp>) -> u32 {
     let is_up = |trunk: &&Trunk| trunk.state == TrunkState::Registered && since <= trunk.tried_at;
     u32::try_from(summary.trunks.iter().filter(is_up).count()).unwrap_or(u32::MAX)
 }
 
-/// The wait for one server.
+/// The state of waiting for one server to work again after its update.
 pub(super) struct Wait {
     before: ServiceBeforeUpdate,
     check_limit: Duration,
-    /// When the PBX was first seen to be away. A registration from before that proves nothing.
+    /// When the PBX first failed to answer. A registration from before that time proves nothing.
     silent_at: Option<Timestamp>,
     /// How long the wait had lasted when a check last failed.
     failed_at: Duration,
@@ -50,7 +51,7 @@ impl Wait {
         Self { before: run.before, check_limit, silent_at: run.silent_at, failed_at: Duration::ZERO }
     }
 
-    /// Takes a reply with the time of its health check. Returns the verdict once there is one.
+    /// Records the reply to a health check with its time. Returns the verdict once there is one.
     pub(super) fn see(
         &mut self,
         reply: HealthCheckResult,
@@ -96,7 +97,7 @@ mod tests {
         Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
     }
 
-    /// The second of the verdict, and what has not come back.
+    /// Returns the second at which the verdict is reached, and what has not recovered.
     fn verdict(seen: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
         let before = serving(true, &office(Timestamp::ZERO, 10));
         let run = CommandRun { exit_code: Some(0), output: None, before, silent_at: None };
