@@ -22,18 +22,19 @@ use crate::frame::{Frame, LinkType};
 use crate::pcap_file::frame;
 use crate::policy::TFTP;
 
-/// Captured bytes of each frame: with libpcap's header, half a page.
+/// The snapshot length of the main buffer, in bytes. With libpcap's header, a slot is half a page.
 const SHORT: i32 = 1_900;
 /// Sizes of the buffer for short frames in MiB, tried in order. The largest has 4,200 slots, so a
 /// host that is busy elsewhere for 10 ms loses nothing at 400,000 frames a second.
 const SHORT_MIB: [i32; 3] = [8, 4, 2];
-/// Captured bytes of a long frame: with libpcap's header, four pages. Longer UDP messages come in
-/// fragments. Of TCP segments that the kernel has merged, the end is lost.
+/// The snapshot length of the buffer for long frames, in bytes. With libpcap's header, a slot is
+/// four pages. Longer UDP messages come in fragments. TCP segments that the kernel has merged
+/// beyond this length lose their end.
 const LONG: i32 = 16_256;
 /// Sizes of the buffer for long frames in MiB, tried in order. The largest has 256 slots.
 const LONG_MIB: [i32; 2] = [4, 1];
-/// Longer frames go to both buffers. The kernel counts without the VLAN tag and the header that
-/// libpcap may add.
+/// Frames longer than this go to both buffers. The kernel's length excludes the VLAN tag and the
+/// header that libpcap may add.
 const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
 /// Limits on the number of port ranges in the kernel's filter, tried in order. Each range takes up
 /// to 2.5 KB of `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter
@@ -126,7 +127,7 @@ impl LiveCapture {
     pub fn watch(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
         let failed = |source| OpenCapture::Filter { device: self.device.clone(), source };
         let is_ethernet = self.link == LinkType::Ethernet;
-        let mut programs = Vec::from(MAX_RANGES.map(|most| filter(self.link, &joined(ports, most))));
+        let mut programs = Vec::from(MAX_RANGES.map(|most| filter(self.link, &merge_port_ranges(ports, most))));
         programs.dedup();
         self.is_filtered = false;
         let mut source = std::io::ErrorKind::OutOfMemory.into();
@@ -247,7 +248,7 @@ fn is_promiscuous(device: &str) -> bool {
 }
 
 /// Merges the ports into at most `most` ranges, which include as few other ports as possible.
-fn joined(ports: &[PortRange], most: usize) -> Vec<PortRange> {
+fn merge_port_ranges(ports: &[PortRange], most: usize) -> Vec<PortRange> {
     let mut ranges = ports.to_vec();
     ranges.sort_by_key(|range| range.first);
     loop {
@@ -369,7 +370,7 @@ mod tests {
     fn the_nearest_ports_are_joined_first() {
         let ports = [(5060, 5070), (80, 80), (5061, 5061), (5080, 5080), (53, 53)];
         let ports = ports.map(|(first, last)| PortRange { first, last });
-        let shown = |most| Vec::from_iter(joined(&ports, most).iter().map(PortRange::to_string)).join(",");
+        let shown = |most| Vec::from_iter(merge_port_ranges(&ports, most).iter().map(PortRange::to_string)).join(",");
         assert_eq!(
             [16, 3, 2, 1].map(shown),
             ["53,80,5060-5070,5080", "53,80,5060-5080", "53-80,5060-5080", "53-5080"]

@@ -75,7 +75,7 @@ pub enum CountriesError {
     /// The file has no countries, or is nearly empty.
     #[error("it has a country for only {known} of {} well-known addresses; use a country database, such as DB-IP's", WELL_KNOWN.len())]
     NoCountries {
-        /// The number of these addresses with a country.
+        /// The number of well-known addresses that have a country.
         known: usize,
     },
 }
@@ -96,7 +96,7 @@ impl Countries {
         Self::gather(&reader, bytes).map_err(|Endless| CountriesError::Endless)
     }
 
-    /// Walks the file's tree, and keeps only where a country begins.
+    /// Walks the file's tree, and keeps only the addresses at which the country changes.
     fn gather(reader: &Reader<&[u8]>, bytes: &[u8]) -> Result<Self, Endless> {
         let metadata = reader.metadata();
         let nodes = metadata.node_count;
@@ -171,7 +171,8 @@ mod tests {
 
     use super::*;
 
-    /// Writes a string, a two-byte number and a map as the format does.
+    /// This function and the next two encode a string, a two-byte number and a map in MaxMind's
+    /// format.
     fn text(text: &str) -> Vec<u8> {
         [&[0x40 | text.len() as u8], text.as_bytes()].concat()
     }
@@ -233,7 +234,7 @@ mod tests {
         assert!(known.starts_with("it has a country for only 4 of 8 well-known addresses"), "{known}");
     }
 
-    /// Enough for an accepted database, with some nested networks.
+    /// Enough networks for a database to be accepted. Some are nested.
     const NETWORKS: [(&str, &str); 12] = [
         ("0.0.0.0/1", "US"),
         ("128.0.0.0/1", "BR"),

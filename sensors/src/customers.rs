@@ -1,4 +1,4 @@
-//! The sources that a customer lets through to its own systems, whatever blocks them elsewhere.
+//! The sources that a customer lets through to its own systems, even if they are blocked elsewhere.
 
 use std::net::IpAddr;
 

@@ -6,8 +6,8 @@
 
 /// Maximum length of a name with its length bytes (RFC 1035, 2.3.4).
 const MAX_NAME: usize = 255;
-/// Additional records that are searched for a query's OPT. Honest queries have it alone; a
-/// signature may follow.
+/// The number of additional records that are searched for a query's OPT record. In legitimate
+/// queries it is the only one, or is followed by a signature.
 const MAX_ADDITIONAL: u16 = 4;
 const HEADER: usize = 12;
 const OPT: u16 = 41;
@@ -18,7 +18,7 @@ pub struct Packet<'a> {
     /// The number that links query and response.
     pub id: u16,
     pub direction: Direction,
-    /// 0 is an ordinary query.
+    /// The OPCODE; 0 is a standard query.
     pub operation: u8,
     /// The first question. A refusal may omit it.
     pub question: Option<Question<'a>>,
@@ -27,7 +27,7 @@ pub struct Packet<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     Query {
-        /// The server should ask other servers.
+        /// The RD flag: the client asks for recursion.
         is_recursive: bool,
         /// The longest response that the client accepts over UDP; `None` stands for 512 bytes.
         udp_size: Option<u16>,

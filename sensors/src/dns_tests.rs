@@ -35,7 +35,7 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
     assert!(question.is_any());
     let plain = message([0, 0], [1, 0, 0, 0], &[&name, &[0, 1, 0, 1]]);
     assert_eq!(parse(&plain).unwrap().direction, Direction::Query { is_recursive: false, udp_size: None });
-    // After another record, with a name and with a pointer.
+    // The OPT record follows another record, whose name is written out or is a pointer.
     for before in [&wire("key")[..], &[0xc0, 12]] {
         let signature = [before, &[0, 250, 0, 255, 0, 0, 0, 0, 0, 2, 7, 7]].concat();
         let bytes = message([1, 0], [1, 0, 0, 2], &[&name, &any, &signature, &opt]);

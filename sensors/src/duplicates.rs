@@ -24,7 +24,7 @@ const CAPACITY: usize = 32_768;
 /// What the sensors of one host have reported lately. Sensors are identified by a number.
 pub struct Duplicates {
     key: Key,
-    /// The sensor that was first, and when.
+    /// For each report's hash, the first sensor that reported it, and when.
     reported: Table<u64, (usize, Timestamp), Hashed>,
 }
 

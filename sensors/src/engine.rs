@@ -124,8 +124,8 @@ pub struct Engine {
     suspicions: VecDeque<Suspicion>,
     /// The engine for messages between servers; `None` without servers.
     neighbours: Option<Box<Neighbours>>,
-    /// Whether this engine is the one for messages between servers. There, any source may be a
-    /// partner, and none is one of our systems.
+    /// Whether this engine is the one for messages between servers. In that engine any source may
+    /// be a business partner, and no source counts as one of our systems.
     is_between_servers: bool,
     tftp: TftpRule,
     dns: DnsFlood,
@@ -298,7 +298,8 @@ impl Engine {
         PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, nic }
     }
 
-    /// Whether a server's NIC has sent a packet with these addresses, and may not use the first.
+    /// Whether a server's NIC has sent a packet between these addresses although it may not use the
+    /// source address.
     #[inline(always)]
     fn is_forged(&self, ends: (IpAddr, IpAddr), seen: PacketContext) -> bool {
         seen.nic.is_some_and(|nic| self.servers.is_forged(nic, ends))
@@ -341,7 +342,7 @@ impl Engine {
         self.blocked.unblock(source.to_canonical());
     }
 
-    /// Keeps only the blocked sources that are in the kernel's sets.
+    /// Forgets the blocked sources that are not in the kernel's sets.
     pub fn retain_blocked(&mut self, is_held: impl Fn(IpAddr) -> bool) {
         self.blocked.retain(is_held);
     }
@@ -657,8 +658,9 @@ fn streams(policy: &Policy, key: Key) -> Streams {
     streams
 }
 
-/// Whether no honest stack writes such a message (RFC 3261, 8.1.1). The valid messages of RFC 4475
-/// and messages cut off on the way are not fatal. More header bytes than any server reads are.
+/// Whether no legitimate stack writes such a message (RFC 3261, 8.1.1). The valid messages of RFC
+/// 4475 and truncated messages are not fatal. A message with more header bytes than any server
+/// reads is fatal.
 fn is_fatal(message: &Message<'_>) -> bool {
     let StartLine::Request { method, .. } = message.start else { return false };
     let defects = message.defects;

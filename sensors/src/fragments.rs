@@ -43,11 +43,11 @@ pub(crate) struct Fragment<'a> {
     /// header.
     pub(crate) protocol: u8,
     pub(crate) identification: u32,
-    /// In bytes.
+    /// The fragment's offset in the packet, in bytes.
     pub(crate) offset: usize,
     pub(crate) is_last: bool,
     pub(crate) bytes: &'a [u8],
-    /// The tunnel it came through.
+    /// The tunnel that the fragment came through.
     pub(crate) tunnel: Option<Tunnel>,
 }
 
@@ -69,7 +69,7 @@ type Name = (IpAddr, IpAddr, u8, u32, Option<Tunnel>);
 /// The incomplete packets.
 pub(crate) struct Fragments {
     under_way: Table<Name, Partial>,
-    /// By source and destination, while they have an incomplete packet.
+    /// The senders that have an incomplete packet, by source and destination.
     senders: HashMap<(IpAddr, IpAddr), Sender, Key>,
     bytes: usize,
     lost: u64,
@@ -92,7 +92,7 @@ struct Partial {
     parts: Vec<(usize, usize)>,
     /// The highest end of a fragment.
     length: usize,
-    /// The bytes of all parts.
+    /// The total size of all parts in bytes.
     held: usize,
     has_last: bool,
 }
@@ -177,7 +177,8 @@ impl Fragments {
         self.lost += u64::from(self.remove(name).is_some());
     }
 
-    /// Drops the oldest packets while `is_due` holds for the oldest one and the bytes held.
+    /// Drops the oldest packets while `is_due` returns true for the oldest one and the total
+    /// buffered bytes.
     fn drop_oldest(&mut self, is_due: impl Fn(&Partial, usize) -> bool) {
         while let Some((name, partial)) = self.under_way.oldest()
             && is_due(partial, self.bytes)

@@ -10,7 +10,7 @@ pub struct Frame<'a> {
     pub bytes: &'a [u8],
     /// The length on the wire.
     pub original_length: u32,
-    /// The number in its capture, from 1.
+    /// The frame's number in its capture, from 1.
     pub number: u64,
 }
 

@@ -155,8 +155,8 @@ pub fn stream(bytes: &[u8]) {
     }
 }
 
-/// The result of a connection whose client sends these pieces, each with its offset. Of a line that
-/// is not SIP, only the fact is kept.
+/// Returns what is read from a connection whose client sends these chunks, each with its offset.
+/// The content of a line that is not SIP is left out.
 fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
     let mut streams = Streams::new(KEY);
     streams.set_websocket_ports(vec![PortRange { first: 8_088, last: 8_088 }]);

@@ -30,7 +30,7 @@ pub struct Report<'a> {
     pub transport: Transport,
     /// The time by the reporter's clock, which may be wrong.
     pub at: Option<Timestamp>,
-    /// The reporter's number, set by its administrator.
+    /// The reporter's capture agent id, set by its administrator.
     pub agent: u32,
     /// The reporter's key; empty if it sent none.
     pub key: &'a [u8],
@@ -44,13 +44,14 @@ pub struct Report<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
     Udp,
-    /// TCP. Asterisk also reports TLS as TCP, and Asterisk and FreeSWITCH report WebSocket so,
+    /// TCP. Asterisk also reports TLS as TCP, and Asterisk and FreeSWITCH report WebSocket as TCP,
     /// encrypted or not.
     Tcp,
-    /// TLS. Kamailio also reports WebSocket so. The number is 22, which no other reporter uses.
+    /// TLS, with the protocol number 22, which only Kamailio uses. Kamailio also reports WebSocket
+    /// as TLS.
     Tls,
     Sctp,
-    /// Another number.
+    /// Another protocol number.
     Other(u8),
 }
 

@@ -62,7 +62,7 @@ impl BuildHasher for Hashed {
     }
 }
 
-/// Returns the number it is given.
+/// A hasher that returns its input unchanged.
 pub(crate) struct IdentityHasher(u64);
 
 impl Hasher for IdentityHasher {
@@ -107,7 +107,7 @@ pub(crate) enum Purpose {
 pub(crate) trait State: Copy {
     fn word(self, word: u64) -> Self;
 
-    /// Adds bytes whose length was added before.
+    /// Adds bytes. The caller must have added their length first.
     fn text(self, bytes: &[u8]) -> Self;
 
     fn end(self) -> u64;
@@ -137,7 +137,8 @@ impl State for Folded {
         self
     }
 
-    /// The last word may overlap the one before, since the length was added.
+    /// Adds bytes. The last word may overlap the one before, which is safe because the length is
+    /// hashed too.
     #[inline]
     fn text(mut self, bytes: &[u8]) -> Self {
         if let Some(last) = bytes.last_chunk::<8>() {
@@ -317,7 +318,7 @@ impl<S: State> Hash<S> {
     }
 }
 
-/// Eight bytes in lower case.
+/// Converts eight ASCII bytes to lower case at once.
 #[inline]
 const fn lower(word: u64) -> u64 {
     const EACH: u64 = u64::MAX / 0xff;

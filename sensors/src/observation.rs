@@ -26,7 +26,7 @@ pub struct Verdict {
     pub spared: Vec<SocketAddr>,
     /// Number of the triggering frame in its capture.
     pub packet: u64,
-    /// Time of that frame.
+    /// The capture time of the triggering frame.
     pub at: Timestamp,
 }
 
@@ -36,6 +36,6 @@ pub struct Note {
     pub observed: NoteObserved,
     /// Number of the frame in its capture.
     pub packet: u64,
-    /// Time of that frame.
+    /// The capture time of the frame.
     pub at: Timestamp,
 }

@@ -17,7 +17,7 @@ use crate::tunnel::{self, Tunnel};
 const MAX_TAGS: usize = 8;
 /// Maximum number of IPv6 extension headers. RFC 8200 lists at most seven.
 const MAX_EXTENSION_HEADERS: usize = 8;
-/// The number of UDP in an IP header.
+/// The IP protocol number of UDP.
 pub(crate) const UDP: u8 = 17;
 
 /// The content of a frame.
@@ -74,7 +74,7 @@ impl Datagram<'_> {
 /// The content of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Carried<'a> {
-    /// No tunnel.
+    /// A packet that is not a tunnel.
     Packet(Packet<'a>),
     /// The packet of a tunnel.
     Tunnelled { protocol: u8, addresses: (IpAddr, IpAddr), bytes: &'a [u8] },
@@ -278,7 +278,8 @@ pub(crate) fn read_ipv6(bytes: &[u8]) -> Option<Carried<'_>> {
     read_ipv6_payload(*next, addresses, payload)
 }
 
-/// Returns an IPv4-mapped address as IPv4. Otherwise one source would have two names.
+/// Reads an IPv6 address. An IPv4-mapped one is returned as IPv4, so that each source has only one
+/// form.
 fn ipv6(octets: &[u8; 16]) -> IpAddr {
     IpAddr::V6(Ipv6Addr::from(*octets)).to_canonical()
 }

@@ -31,7 +31,7 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
         if let Some(element) = page.and_then(|page| page.get(at % N)) { crate::prefetch::value(element); }
     }
 
-    /// An element for writing; `None` after the end.
+    /// An element for writing; `None` if the index is out of range.
     #[inline]
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         let page = self.pages.get_mut(at / N)?;

@@ -31,7 +31,8 @@ pub enum ReadCapture {
 /// An open capture file. A pipe delivers packets as they are written.
 pub struct PcapFile {
     capture: Capture<Offline>,
-    /// The faster reader, while the records are ordinary.
+    /// The fast reader. It is used until the first unusual record, after which libpcap reads the
+    /// file.
     records: Option<Records<File>>,
     /// Packets that libpcap has read.
     passed: u64,
@@ -104,8 +105,8 @@ fn records(path: &Path, link: LinkType) -> Option<Records<File>> {
     Records::open(File::open(path).ok()?)
 }
 
-/// With nanosecond precision, libpcap stores nanoseconds in the microseconds field. A time before
-/// 1970 becomes 1970.
+/// Converts a libpcap packet to a frame. With nanosecond precision, libpcap stores nanoseconds in
+/// the microseconds field. A time before 1970 becomes 1970.
 pub(crate) fn frame<'a>(packet: &pcap::Packet<'a>, link: LinkType, number: u64) -> Frame<'a> {
     let seconds = u64::try_from(packet.header.ts.tv_sec).unwrap_or(0);
     let nanos = u64::try_from(packet.header.ts.tv_usec).unwrap_or(0);

@@ -35,8 +35,8 @@ use crate::table::Fill;
 /// seconds.
 const GENERATION: Duration = Duration::from_secs(300);
 const SLOTS: usize = 4;
-/// Maximum number of fingerprints moved to make room for one. Buckets of four fill to 95 % with
-/// fewer.
+/// Maximum number of fingerprints that one insertion may relocate. Buckets of four fill to 95 %
+/// with fewer.
 const MAX_KICKS: usize = 128;
 
 /// Digits of the constant part of a tag by SER and its descendants.
@@ -44,7 +44,7 @@ const CONSTANT_DIGITS: usize = 32;
 
 /// The minimum length of a repeated text. A shorter one may be part of another by chance.
 const MIN_REPEATED: usize = 4;
-/// Bytes that a nonce must have beside what it repeats of the request.
+/// The number of bytes that a nonce must have besides those that it repeats from the request.
 const UNKNOWN_BYTES: usize = 8;
 
 /// The number of slots for the latest victims, and for the latest nonces. Entries with the same
@@ -71,7 +71,7 @@ pub(crate) enum Echo {
     Own,
 }
 
-/// A nonce that was sent.
+/// A nonce that a victim has sent.
 #[derive(Clone, Copy)]
 struct Given {
     /// The nonce's hash.
@@ -185,7 +185,7 @@ pub(crate) struct NonceEcho {
     previous: Filter,
     started: Timestamp,
     size: FilterSize,
-    /// Fingerprints in the current generation.
+    /// The number of fingerprints in the current generation.
     held: usize,
     lost: u64,
     /// The latest hash. It is added before the next use of the filter, when its bucket is loaded.
@@ -223,7 +223,7 @@ impl NonceEcho {
         }
     }
 
-    /// Notes that others than its receiver may know a nonce.
+    /// Records that a nonce may be known to others besides its receiver.
     #[cold]
     pub(crate) fn share(&mut self, nonce: &[u8], now: Timestamp) {
         self.rotate(now);
@@ -290,7 +290,8 @@ impl NonceEcho {
         is_of_others
     }
 
-    /// The response with which the victim sent this tag to this source within the last minutes.
+    /// The kind of response in which the victim sent this tag to this source; `None` if it did not
+    /// in the last minutes.
     pub(crate) fn tag_echo(
         &mut self,
         from: IpAddr,
@@ -430,11 +431,11 @@ enum Inserted {
 /// the fingerprint. Zero is a free slot.
 ///
 /// A full bucket stays full, and a fingerprint goes to its second bucket only if the first is full.
-/// So while the first one has room, the second need not be searched.
+/// So while the first bucket has a free slot, the second need not be searched.
 struct Filter {
-    /// In pages of 4 KiB.
+    /// The buckets, allocated in pages of 4 KiB.
     buckets: Paged<Bucket, 256>,
-    /// These bitmaps save most nonces a second lookup.
+    /// This bitmap and the next let most nonces skip a second lookup in the buckets.
     shared: Marks<SHARED_WORDS>,
     sent: Marks<SENT_WORDS>,
 }

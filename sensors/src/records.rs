@@ -13,7 +13,8 @@ use log_format::time::Timestamp;
 const BLOCK: usize = 128 * 1_024;
 pub(crate) const FILE_HEADER: usize = 24;
 pub(crate) const RECORD_HEADER: usize = 16;
-/// The first word of a file in this machine's byte order, by the unit of its times.
+/// The magic numbers of files in this machine's byte order, for times in microseconds and in
+/// nanoseconds.
 const MICROS: u32 = 0xa1b2_c3d4;
 const NANOS: u32 = 0xa1b2_3c4d;
 /// Format version 2.4, the only one written since 1998.
@@ -32,7 +33,7 @@ pub(crate) struct Records<R> {
     longest: usize,
 }
 
-/// What follows in a file.
+/// The result of reading the next record.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     Record(Record),

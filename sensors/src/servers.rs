@@ -44,7 +44,7 @@ pub struct ForwardedPorts {
     pub ports: PortRange,
 }
 
-/// The number of a NIC in [`Servers`].
+/// The index of a NIC in [`ServerLookup`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NicId(u16);
 

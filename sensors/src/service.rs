@@ -44,9 +44,9 @@ pub use tracker::{Arrival, TrackedServer, Tracker};
 /// A contact that a telephone system has registered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Phone {
-    /// The user of its address of record.
+    /// The user part of the phone's address of record.
     pub account: Text,
-    /// Where its last REGISTER came from.
+    /// The source of the phone's last REGISTER.
     pub address: SocketAddr,
     /// Empty if the phone has named none.
     pub user_agent: Text,
@@ -61,9 +61,9 @@ pub struct Phone {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {
     pub system: IpAddr,
-    /// Where its last REGISTER came from.
+    /// The source of the phone's last REGISTER.
     pub address: SocketAddr,
-    /// The user of its address of record.
+    /// The user part of the phone's address of record.
     pub account: Text,
 }
 
@@ -74,9 +74,9 @@ pub struct Connection {
     pub own: SocketAddr,
     /// The other end.
     pub peer: SocketAddr,
-    /// The number of the next byte that the system would have sent.
+    /// The sequence number of the next byte that the system would have sent.
     pub sequence: u32,
-    /// The number of the next byte that it expected.
+    /// The sequence number of the next byte that the system expected.
     pub acknowledged: u32,
 }
 
@@ -85,11 +85,11 @@ pub struct Connection {
 pub struct Trunk {
     /// The carrier's host, never the account.
     pub registrar: Text,
-    /// The user of its address of record.
+    /// The user part of the trunk's address of record.
     pub account: Text,
-    /// What became of the last REGISTER.
+    /// The outcome of the last REGISTER.
     pub state: TrunkState,
-    /// When that state began.
+    /// When the trunk entered `state`.
     pub since: Timestamp,
     /// When the system last sent a REGISTER whose outcome is known.
     pub tried_at: Option<Timestamp>,
@@ -127,11 +127,13 @@ pub struct Summary {
     pub addresses: Option<u32>,
     /// The longest registration that the system has granted to a known phone, in seconds.
     pub longest_registration: Option<u32>,
-    /// How many phones are back, for two hours after a start that has interrupted some.
+    /// How many phones have come back. It is set for two hours after a start that interrupted some
+    /// phones.
     pub back: Option<PhonesBack>,
     /// Calls in progress, ringing ones included.
     pub calls: Option<u32>,
-    /// Of the calls that ended in the last 15 minutes, those that the system or a carrier failed.
+    /// The percentage of the calls that ended in the last 15 minutes which failed because of the
+    /// system or a carrier.
     pub failed_percent: Option<u8>,
     /// The system's registrations at carriers.
     pub trunks: Vec<Trunk>,
@@ -143,7 +145,7 @@ pub struct Summary {
     pub outcomes: Outcomes,
 }
 
-/// A failure outweighs the evidence that something works.
+/// Combines the evidence into an outcome. A failure outweighs evidence that something works.
 fn outcome<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
     failure.map_or(if works { Outcome::Works } else { Outcome::Unknown }, Outcome::Fails)
 }

@@ -25,7 +25,7 @@ const MAX_NAME: usize = 64;
 /// The maximum number of targets of one redirect that are kept.
 const MAX_DIVERSIONS: usize = 8;
 
-/// How a message has travelled.
+/// The transport of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transport {
     Udp,
@@ -56,11 +56,11 @@ pub struct Signal {
     #[serde(rename = "is_stranger")]
     pub is_unknown_source: bool,
     pub call_id: String,
-    /// The method of its CSeq.
+    /// The method in the CSeq header.
     pub method: String,
-    /// The number of its CSeq.
+    /// The number in the CSeq header.
     pub cseq: u32,
-    /// `None` for a request.
+    /// The status code; `None` for a request.
     pub status: Option<u16>,
     /// The method, or the status with its reason.
     pub label: String,
@@ -73,27 +73,28 @@ pub struct Signal {
     pub target: String,
     /// The numbers to which the system sends its peer, by a redirect or a transfer.
     pub diverted_to: Vec<String>,
-    /// The cause in the Reason of a BYE: one of Q.850 is below 128, and one of SIP is a status.
+    /// The cause in a BYE's Reason header: a Q.850 cause is below 128, and a SIP cause is a status
+    /// code.
     pub reason: Option<u16>,
     /// Whether To has a tag.
     pub has_to_tag: bool,
     /// The host of the peer's side: that of From if it has sent the request, and else that of To.
     pub peer_host: String,
-    /// The user name of its credentials.
+    /// The user name in the credentials.
     pub user_name: Option<String>,
     /// Whether the message is a challenge that only asks for a new nonce.
     pub is_stale: bool,
     /// The User-Agent or Server header.
     pub user_agent: String,
-    /// What its SDP says about audio.
+    /// The audio stream in the SDP.
     pub media: Option<Media>,
-    /// For an INVITE and its answer: what they say of their dialog.
+    /// The dialog data of an INVITE or its answer.
     pub dialog: Option<Box<Dialog>>,
     /// The whole message, without passwords, keys, texts and DTMF.
     pub text: String,
 }
 
-/// What a sensor hands over at once.
+/// A batch of messages that a sensor passes to the host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signals {
     /// The messages, those of each Call-ID in their order.
@@ -103,7 +104,7 @@ pub struct Signals {
 }
 
 impl Signal {
-    /// Reads a message; `None` if it lacks what ties it to others.
+    /// Parses a message; `None` if it lacks the headers that link it to other messages.
     pub fn read(bytes: &[u8], hop: Hop) -> Option<Self> {
         Self::of(&sip::parse(bytes).ok()?, bytes, hop)
     }

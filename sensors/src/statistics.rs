@@ -3,7 +3,7 @@
 /// Counters since the engine was created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Statistics {
-    /// Frames.
+    /// Captured frames.
     pub packets: u64,
     /// UDP datagrams to or from a SIP port.
     pub datagrams: u64,
@@ -40,7 +40,7 @@ pub struct Statistics {
     pub passed_over: u64,
     /// Requests with credentials without a final response in time.
     pub unanswered: u64,
-    /// Entries that a full table dropped too early. Includes failed authentications and nonces
-    /// without room, incomplete fragments, and dropped streams and gaps in them.
+    /// Entries that a full table dropped too early. Includes failed authentications and nonces that
+    /// did not fit, incomplete fragments, and dropped streams and gaps in them.
     pub evicted: u64,
 }

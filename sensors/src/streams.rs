@@ -86,7 +86,7 @@ impl Segment<'_> {
         (self.source, self.source_port, self.destination, self.destination_port)
     }
 
-    /// Whether its sender closes or resets the connection.
+    /// Whether the sender closes or resets the connection.
     pub(crate) const fn is_closing(&self) -> bool {
         self.has(FIN | RST)
     }
@@ -125,8 +125,8 @@ pub(crate) enum StreamItem {
         is_proven: bool,
         transport: Transport,
     },
-    /// The client's first line on a SIP port is not SIP. Has at most 128 bytes of the line so far.
-    /// Once for each connection.
+    /// The client's first line on a SIP port is not SIP. `line` has at most its first 128 bytes.
+    /// Reported once for each connection.
     NotSip { line: Vec<u8>, is_proven: bool },
     /// The client begins a TLS session. Once for each connection.
     TlsClientHello { is_proven: bool },
@@ -148,7 +148,7 @@ pub(crate) struct TlsEnded {
     pub(crate) has_data: bool,
     /// One end aborted the handshake.
     pub(crate) has_failed: bool,
-    /// The client aborted it after the server had sent its certificate.
+    /// The client aborted the handshake after the server had sent its certificate.
     pub(crate) is_refused_by_client: bool,
 }
 
@@ -291,7 +291,7 @@ impl Streams {
                 Some(known) if known.client != side && known.opened == opened => {
                     known.answered = Some(sequence);
                 }
-                // A forged answer, as long as the client's own SYN is held.
+                // While the client's own SYN is stored, any other answer is forged.
                 Some(_) => {}
                 None => {
                     let client = side.other();
@@ -493,7 +493,7 @@ impl Streams {
         self.settled.insert(*ends, connection);
     }
 
-    /// Returns whether there was such a connection.
+    /// Removes a connection. Returns whether it existed.
     fn remove(&mut self, ends: &Ends) -> bool {
         if let Some(connection) = self.unsettled.remove(ends) {
             self.unsettled_bytes = self.unsettled_bytes.saturating_sub(connection.held());
@@ -563,7 +563,7 @@ impl Streams {
     }
 }
 
-/// The unit of a share: an address, or the /64 of a customer.
+/// The source whose share a connection counts towards: an IPv4 address, or an IPv6 /64.
 fn source_of(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,

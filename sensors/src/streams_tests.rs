@@ -88,7 +88,7 @@ fn count(sequence: u32, bytes: &[u8]) -> u32 {
     sequence.wrapping_add(u32::try_from(bytes.len()).unwrap())
 }
 
-/// Cuts a stream at these places.
+/// Cuts a stream at these offsets.
 fn cut<'a>(first: u32, bytes: &'a [u8], places: &[usize]) -> Vec<Segment<'a>> {
     let mut ends: Vec<usize> = places.iter().map(|place| place % (bytes.len() + 1)).collect();
     ends.extend([0, bytes.len()]);

@@ -8,7 +8,7 @@ use hashbrown::HashTable;
 use crate::keyed::Key;
 use crate::prefetch;
 
-/// Stands for no slot.
+/// The index that means "no slot".
 const NONE: u32 = u32::MAX;
 
 /// Fill level of a table.
@@ -36,7 +36,8 @@ pub(crate) struct Table<K, V, S = Key> {
     evicted: u64,
 }
 
-/// The key lies beside the first fields of the value, so that a lookup loads both at once.
+/// An entry. The key is stored next to the first fields of the value, so that a lookup loads both
+/// at once.
 #[repr(C)]
 struct Slot<K, V> {
     older: u32,
@@ -64,7 +65,6 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         }
     }
 
-    /// Keys held.
     pub(crate) fn len(&self) -> usize {
         self.indexes.len()
     }
@@ -206,7 +206,6 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.pop_oldest()
     }
 
-    /// The oldest entry.
     pub(crate) fn oldest(&self) -> Option<(&K, &V)> {
         let slot = self.slot(self.oldest)?;
         Some((&slot.key, slot.value.as_ref()?))
@@ -222,7 +221,6 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.slot_mut(index)?.value.take()
     }
 
-    /// Removes the oldest entry.
     pub(crate) fn pop_oldest(&mut self) -> Option<(K, V)> {
         let key = *self.oldest()?.0;
         self.remove(&key).map(|value| (key, value))

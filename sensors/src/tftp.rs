@@ -19,7 +19,7 @@ pub enum Packet<'a> {
     Data {
         /// The block number, from 1.
         block: u16,
-        /// Number of file bytes in it.
+        /// The number of file bytes in the block.
         length: usize,
     },
     /// A block was received. Sent to a server's transfer port, it proves the sender's address,
@@ -44,7 +44,6 @@ pub struct Request<'a> {
     pub is_write: bool,
     /// The name as sent: not empty, any bytes but zero.
     pub name: &'a [u8],
-    /// The transfer mode.
     pub mode: Mode,
 }
 
@@ -102,7 +101,7 @@ fn read_request(bytes: &[u8], is_write: bool) -> Result<Packet<'_>, ParseError> 
     Ok(Packet::Request(Request { is_write, name, mode: mode_of(mode.unwrap_or_default()) }))
 }
 
-/// The case does not matter (RFC 1350, 5).
+/// Parses a transfer mode, ignoring case (RFC 1350, 5).
 fn mode_of(word: &[u8]) -> Mode {
     let is = |known: &str| word.eq_ignore_ascii_case(known.as_bytes());
     match () {
@@ -157,7 +156,7 @@ fn is_hexadecimal(digits: &[u8]) -> bool {
     digits.iter().all(u8::is_ascii_hexdigit)
 }
 
-/// Whether four digits between hyphens stand before it.
+/// Whether the digits at `begin` follow four digits between hyphens, as at the end of a UUID.
 fn is_end_of_uuid(name: &[u8], begin: usize) -> bool {
     let before = begin.checked_sub(6).and_then(|from| name.get(from..begin));
     before.is_some_and(|before| match before {

@@ -43,7 +43,7 @@ impl Timeline {
         self.now
     }
 
-    /// What the frames' clock shows at a time of the engine since the last frame.
+    /// Converts a time of the engine, at or after the last frame, to the frames' clock.
     pub(crate) fn frame_time(&self, now: Timestamp) -> Timestamp {
         self.shown.map_or(now, |shown| shown.after(now.since(self.now)))
     }

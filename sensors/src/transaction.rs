@@ -24,8 +24,8 @@ const TIME_TO_LIVE: Duration = Duration::from_secs(32);
 const CALL_TIME_TO_LIVE: Duration = Duration::from_secs(200);
 /// A server repeats its response for 32 s (Timer J). Its timer may fire this much later.
 const LATE_TIMER: Duration = Duration::from_secs(2);
-/// A registration that is answered after the first duration marks its server as overloaded for the
-/// second.
+/// If a server takes longer than the first duration to answer a registration, it counts as
+/// overloaded for the second duration.
 const OVERLOADED: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 /// Maximum number of expired attempts that wait to be counted, which the next frame does.
 const MAX_EXPIRED: usize = 64;
@@ -89,7 +89,7 @@ struct Transaction {
     /// Distinct attempts that were neither accepted nor rejected so far.
     pending: u16,
     has_response: bool,
-    /// The server has accepted a REGISTER with this branch. It takes any further one for a
+    /// The server has accepted a REGISTER with this branch. It treats any further one as a
     /// retransmission, whatever its account, and repeats its 200.
     is_registered: bool,
     /// The attempt was counted as rejected, because its response is overdue.
@@ -176,7 +176,7 @@ impl Transactions {
         transaction.is_counted = !is_replaced;
     }
 
-    /// Notes a provisional response to a call, which servers send after their check.
+    /// Records a provisional response to a call. Servers send it only after authentication.
     pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
         let key = self.transaction(path, AttackKind::Invite, response);
         if let Some(transaction) = self.get(key) { transaction.attempt.is_watched = false; }

@@ -49,7 +49,7 @@ pub(crate) fn request(head: &[u8]) -> Request {
     if is_upgrade && is_sip { Request::Sip } else { Request::Other }
 }
 
-/// Reads the header of a response up to its empty line; `None` if it is none.
+/// Reads the header of a response up to its empty line; `None` if it is not an HTTP response.
 pub(crate) fn response(head: &[u8]) -> Option<Response> {
     let (version, rest) = head.split_at_checked(b"HTTP/1.1 ".len())?;
     let (digits, _) = rest.split_first_chunk::<3>()?;

@@ -67,7 +67,7 @@ impl Shown {
     }
 }
 
-/// Maximum number of findings for a datagram. One for each rule would already be many.
+/// An upper bound on the findings that one datagram can cause.
 const MOST_FINDINGS: u64 = 16;
 
 fn udp(source: Ipv4Addr, target: Ipv4Addr, payload: &[u8]) -> Vec<u8> {

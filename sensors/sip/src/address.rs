@@ -20,7 +20,7 @@ impl<'a> NameAddr<'a> {
         Self::read_usual(value).unwrap_or_else(|| Self::read_any(value))
     }
 
-    /// Reads a URI in brackets with nothing or one quoted name before it, like nearly all.
+    /// Fast path: reads a URI in angle brackets, optionally preceded by one quoted name.
     #[inline(always)]
     fn read_usual(value: &'a [u8]) -> Option<Self> {
         let (display_name, rest) = match value {
@@ -64,7 +64,7 @@ impl<'a> NameAddr<'a> {
         if self.rest.is_empty() {
             return None;
         }
-        // Usually the only parameter.
+        // The tag is usually the only parameter.
         if let [b';', b't', b'a', b'g', b'=', tag @ ..] = self.rest
             && scan::find_either(tag, b';', b'"').is_none()
         {

@@ -14,7 +14,7 @@ pub struct Credentials<'a> {
     pub cnonce: Option<&'a [u8]>,
     pub qop: Option<&'a [u8]>,
     pub algorithm: Option<&'a [u8]>,
-    /// Hexadecimal; restarts at 1 with each nonce.
+    /// The nonce count, which is sent in hexadecimal and restarts at 1 with each nonce.
     pub nc: Option<u32>,
 }
 
@@ -40,14 +40,14 @@ impl<'a> Credentials<'a> {
     }
 }
 
-/// A server's challenge. Values as in [`Credentials`].
+/// A server's challenge. Missing and quoted values are represented as in [`Credentials`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Challenge<'a> {
     pub realm: &'a [u8],
     pub nonce: &'a [u8],
     /// A list such as `auth,auth-int`.
     pub qop: Option<&'a [u8]>,
-    /// MD5 if it is missing.
+    /// The digest algorithm; `None` means MD5.
     pub algorithm: Option<&'a [u8]>,
     pub opaque: Option<&'a [u8]>,
     /// The nonce was too old, and the password right.

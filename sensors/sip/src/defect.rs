@@ -6,7 +6,7 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParseError {
     pub kind: ErrorKind,
-    /// The offset in the datagram where it shows.
+    /// The byte offset of the error in the datagram.
     pub offset: usize,
 }
 
@@ -69,7 +69,7 @@ impl Defects {
         Self { seen: 0, first: None }
     }
 
-    /// Notes a defect at a byte of the datagram.
+    /// Records a defect at a byte offset in the datagram.
     pub(crate) fn note(&mut self, defect: Defect, offset: usize) {
         self.seen |= defect as u16;
         self.first = self.first.or(Some((defect, offset)));
@@ -83,7 +83,7 @@ impl Defects {
         self.seen == 0
     }
 
-    /// The first defect and its byte of the datagram.
+    /// The first defect and its byte offset in the datagram.
     pub const fn first(self) -> Option<(Defect, usize)> {
         self.first
     }

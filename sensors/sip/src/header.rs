@@ -48,8 +48,8 @@ impl HeaderName {
         }
     }
 
-    /// The name for all headers with the same kind of value, such as credentials for a server and
-    /// for a proxy.
+    /// Maps headers with the same kind of value to one name, such as Authorization and
+    /// Proxy-Authorization.
     #[inline]
     pub(crate) fn kind(self) -> Self {
         if self == Self::ProxyAuthorization {
@@ -61,7 +61,7 @@ impl HeaderName {
         }
     }
 
-    /// The name as a member of a set.
+    /// The bit that represents this name in a bit set.
     #[inline]
     pub(crate) const fn bit(self) -> u16 {
         1 << self as u16
@@ -84,7 +84,7 @@ impl HeaderName {
 pub struct Header<'a> {
     /// The name as written, without blanks.
     pub name: &'a [u8],
-    /// Without blanks around it. A folded value keeps its line ends, which count as blanks.
+    /// The trimmed value. A folded value keeps its line ends, which count as blanks.
     pub value: &'a [u8],
     /// Where the line begins, in bytes from the start of the headers.
     pub offset: usize,
@@ -156,7 +156,8 @@ impl<'a> Values<'a> {
 
     #[cold]
     fn search(&mut self) -> Option<&'a [u8]> {
-        // Line by line: a block of 64 bytes for each value would read short headers many times.
+        // Search line by line: scanning a 64-byte block for each value would read short headers
+        // many times.
         while !self.rest.is_empty() {
             let mut end = 0;
             while end == 0 || matches!(self.rest.get(end), Some(b' ' | b'\t')) {

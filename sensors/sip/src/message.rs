@@ -39,7 +39,7 @@ pub struct Message<'a> {
     /// Start and end in the block of the first value of each kind, with its blanks. Most values are
     /// never read; the others are trimmed when they are.
     value_ranges: [(u16, u16); HeaderName::Other as usize + 1],
-    /// The kinds of headers that appear, and those that appear again.
+    /// Bit sets of the header kinds that appear, and of the kinds that appear more than once.
     present: u16,
     repeated: u16,
 }
@@ -99,7 +99,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// Reads headers without a defect or a folded line; `None` at the first one.
+    /// Fast path: reads the headers, and returns `None` at the first defect or folded line.
     #[inline(always)]
     fn read_usual_headers(&mut self) -> Option<()> {
         let block = self.block;
@@ -170,7 +170,7 @@ impl<'a> Message<'a> {
         self.block = scan::split(self.block, headers.offset()).0;
     }
 
-    /// Notes a further header of a kind.
+    /// Records that a header of this kind appears more than once.
     fn repeat(&mut self, kind: HeaderName, offset: usize) {
         self.repeated |= kind.bit();
         if REPEATABLE & kind.bit() == 0 {
@@ -239,7 +239,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// The first hop.
+    /// The first hop of the Via header.
     pub fn via(&self) -> Option<Via<'a>> {
         self.value(HeaderName::Via).map(Via::read)
     }
@@ -307,7 +307,7 @@ impl<'a> Message<'a> {
         scan::number(scan::trim(scan::split_unquoted(header.value, b';').0))
     }
 
-    /// Seconds, if they are a number.
+    /// The Expires header in seconds, if it is a number.
     pub fn expires(&self) -> Option<u32> {
         self.value(HeaderName::Expires).and_then(scan::number)
     }

@@ -240,7 +240,8 @@ proptest::proptest! {
     }
 }
 
-/// Twice the input may take this much more steps, apart from the fixed cost of a message.
+/// The factor, as a fraction, by which the steps may grow when the input doubles, apart from the
+/// fixed cost of a message.
 const GROWTH: (usize, usize) = (23, 10);
 
 #[test]

@@ -24,7 +24,8 @@ pub(crate) struct LineFeeds<'a> {
     bytes: &'a [u8],
     /// Start of the current block.
     block: usize,
-    /// A bit for each line feed of the block that was not returned yet, the first the lowest.
+    /// A bit mask of the block's line feeds that were not returned yet. The lowest bit is the first
+    /// byte.
     marks: u64,
 }
 
@@ -118,8 +119,8 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
     found
 }
 
-/// A bit for each `needle`, the first the lowest. `None` unless there are 16 to 128 bytes, none of
-/// which is one of `others`.
+/// Returns a bit mask of the positions of `needle`; the lowest bit is the first byte. Returns
+/// `None` unless there are 16 to 128 bytes, none of which is one of `others`.
 #[inline(always)]
 pub(crate) fn marks_alone<const N: usize>(haystack: &[u8], needle: u8, others: [u8; N]) -> Option<u128> {
     if haystack.len() > 128 { return None; }
@@ -138,7 +139,8 @@ pub(crate) fn marks_alone<const N: usize>(haystack: &[u8], needle: u8, others: [
     (found.to_bitmask() == 0).then_some(marks)
 }
 
-/// [`find_any`] for fewer than 16 bytes, by their first and their last eight or four.
+/// Implements [`find_any`] for fewer than 16 bytes, by reading the first and the last eight or
+/// four.
 #[inline(always)]
 fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<usize> {
     let (first, last, width) =
@@ -233,7 +235,7 @@ pub(crate) fn find_end_quote(quoted: &[u8]) -> Option<usize> {
     }
 }
 
-/// Splits at `at`. After the end, the second half is empty.
+/// Splits at `at`. If `at` is beyond the end, the second half is empty.
 #[inline]
 pub(crate) fn split(bytes: &[u8], at: usize) -> (&[u8], &[u8]) {
     bytes.split_at_checked(at).unwrap_or((bytes, &[]))

@@ -1,4 +1,5 @@
-//! Header names in the RFC's spelling, which nearly all have: one lookup and one comparison each.
+//! Fast path for header names in the RFC's spelling, which nearly all senders use. Each name costs
+//! one lookup and one comparison.
 
 use wide::u8x16;
 
@@ -29,10 +30,10 @@ const NAMES: [(&str, HeaderName); 21] = [
     ("Event", HeaderName::Other),
 ];
 /// The size and the multiplier of a perfect hash table: each name gets a slot of its own.
-const PLACES: usize = 64;
+const SLOTS: usize = 64;
 const STRIDE: usize = 13;
 
-static SPELLINGS: [Spelling; PLACES] = spellings();
+static SPELLINGS: [Spelling; SLOTS] = spellings();
 
 /// A name with its colon.
 #[derive(Clone, Copy)]
@@ -58,12 +59,12 @@ pub(crate) fn read(text: &[u8]) -> Option<&'static Spelling> {
 
 #[inline(always)]
 const fn index(second: u8, length: usize) -> usize {
-    (second as usize + length * STRIDE) % PLACES
+    (second as usize + length * STRIDE) % SLOTS
 }
 
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
-const fn spellings() -> [Spelling; PLACES] {
-    let mut all = [Spelling { text: [0; 16], bytes: u32::MAX, length: 0, name: HeaderName::Other }; PLACES];
+const fn spellings() -> [Spelling; SLOTS] {
+    let mut all = [Spelling { text: [0; 16], bytes: u32::MAX, length: 0, name: HeaderName::Other }; SLOTS];
     let mut number = 0;
     while number < NAMES.len() {
         let text = NAMES[number].0.as_bytes();

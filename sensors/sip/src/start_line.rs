@@ -7,9 +7,9 @@ use crate::scan;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StartLine<'a> {
     Request {
-        /// Unchanged. Methods are case-sensitive (RFC 3261, 7.1).
+        /// The method as written. Methods are case-sensitive (RFC 3261, 7.1).
         method: &'a [u8],
-        /// Unchanged and not checked.
+        /// The Request-URI as written; it is not validated.
         uri: &'a [u8],
         /// Usually `SIP/2.0`.
         version: &'a [u8],
@@ -19,13 +19,12 @@ pub enum StartLine<'a> {
         version: &'a [u8],
         /// 100 to 699.
         status: u16,
-        /// Unchanged, may be empty.
+        /// The reason phrase as written; it may be empty.
         reason: &'a [u8],
     },
 }
 
 impl<'a> StartLine<'a> {
-    /// The version, unchanged.
     pub const fn version(&self) -> &'a [u8] {
         match self {
             Self::Request { version, .. } | Self::Response { version, .. } => version,
@@ -107,7 +106,7 @@ fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     Ok(StartLine::Request { method, uri, version })
 }
 
-/// The methods of nearly all requests.
+/// Whether this is one of the common methods.
 #[inline(always)]
 fn is_usual(method: &[u8]) -> bool {
     matches!(method, b"REGISTER" | b"OPTIONS" | b"INVITE" | b"ACK" | b"BYE")

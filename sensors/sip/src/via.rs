@@ -6,13 +6,13 @@ use crate::scan;
 /// The first hop of a Via header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Via<'a> {
-    /// `SIP/2.0/UDP host:port`, unchanged.
+    /// `SIP/2.0/UDP host:port`, as written.
     pub sent_by: &'a [u8],
     /// The opaque identifier of the transaction. Old stacks and some tools send none.
     pub branch: Option<&'a [u8]>,
 }
 
-/// What is needed of the first hop to find the response to a request.
+/// The parts of the first hop that are needed to match a response to its request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Branch<'a> {
     pub value: Option<&'a [u8]>,
@@ -21,7 +21,8 @@ pub struct Branch<'a> {
 }
 
 impl<'a> Via<'a> {
-    /// The branch, and whether the hop is odd.
+    /// Reads the first hop's branch, and whether the hop may divert the response or change its
+    /// branch.
     pub(crate) fn branch_of(value: &'a [u8]) -> Branch<'a> {
         match Self::plain_branch_of(value) {
             Some(branch) => Branch { value: Some(branch), is_odd: false },
@@ -51,8 +52,8 @@ impl<'a> Via<'a> {
     }
 
     /// Whether a response may go to another address than the sender's (`maddr`, RFC 3261, 18.2.2),
-    /// or come back with another branch: one of two, or one without its escapes and quotation
-    /// marks.
+    /// or come back with another branch. The branch can change if the hop has two, or if a server
+    /// removes its escapes and quotation marks.
     #[inline(never)]
     fn is_odd(value: &[u8]) -> bool {
         let mut rest = value;

@@ -1,4 +1,4 @@
-//! Finds the whole of a long frame, of which the main buffer has only the start.
+//! Finds the complete copy of a long frame, of which the main buffer has only the start.
 //!
 //! Both buffers have the frames in nearly the same order: two processors may swap neighbours, and
 //! either buffer may have lost some.
@@ -52,8 +52,8 @@ impl LongFrames {
                 break;
             }
             if self.ahead.len() == MAX_AHEAD {
-                // A frame older than this start is no longer needed and can be dropped. Later ones
-                // are.
+                // A frame older than this start is no longer needed and can be dropped. Later
+                // frames are still needed.
                 self.ahead.pop_front_if(|oldest| oldest.at <= start.at)?;
             }
             match read()? {

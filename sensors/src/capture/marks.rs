@@ -45,7 +45,8 @@ const TAIL: [SockFilter; 8] = [
     SockFilter::new(RETURN_NUMBER, 0, 0, SHORT.unsigned_abs()),
 ];
 
-/// Whether a frame of a [`super::LiveCapture`] that shows marks was marked as forged.
+/// Whether a frame was marked as forged. It must come from a [`super::LiveCapture`] that watches
+/// with `has_marks`.
 #[inline]
 pub fn is_marked(frame: &Frame<'_>) -> bool {
     frame.bytes.len() < frame.original_length as usize && frame.bytes.len() <= (CUT + TAG) as usize
@@ -70,7 +71,8 @@ pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Res
     })
 }
 
-/// Reads an instruction. One that accepts the frame becomes a jump over the `to_tail` later ones.
+/// Parses an instruction. If it accepts the frame, it is replaced by a jump over the remaining
+/// `to_tail` instructions to [`TAIL`].
 fn redirect(instruction: &str, to_tail: u32) -> Option<SockFilter> {
     let mut fields = instruction.split(' ');
     let operation: u16 = fields.next()?.parse().ok()?;

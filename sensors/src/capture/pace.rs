@@ -15,7 +15,7 @@ const WINDOW: Duration = Duration::from_millis(1);
 const BUSY: u32 = 6;
 /// The pause at the start of a load.
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
-/// The pause under lasting load. It delays a block by half a millisecond on average.
+/// The pause under sustained load. It delays a block by half a millisecond on average.
 const LONG_PAUSE: Duration = Duration::from_millis(1);
 /// The longest pause under calm load, in which no source is near a limit. Any attacker is still
 /// dropped within 3 ms.
@@ -26,7 +26,7 @@ const ALARMED: Duration = Duration::from_secs(60);
 /// The number of frames that a calm pause aims to collect. It is a small part of the buffer, in
 /// case the load jumps.
 const BATCH: u32 = 256;
-/// Pauses in a row after which a load is lasting, and after which it is calm.
+/// The numbers of consecutive pauses after which load counts as sustained, and as calm.
 const LASTING: u32 = 100;
 const CALM: u32 = 200;
 
@@ -35,13 +35,13 @@ pub(super) struct Pace {
     /// When the current window began.
     since: Timestamp,
     frames: u32,
-    /// Frames of the window before, if that has just ended.
+    /// The number of frames in the previous window, if that window has just ended.
     before: u32,
     /// Frames since the last wait.
     news: u32,
     pauses: u32,
     last_pause: Duration,
-    /// The time of the frames at the last alarm.
+    /// The capture time at which a source last reached a limit or came near one.
     alarmed: Option<Timestamp>,
 }
 

@@ -17,7 +17,7 @@ const LETTERS: u16 = 26;
 /// The number that stands for "no country".
 const NOWHERE: u16 = LETTERS * LETTERS;
 
-/// The first address of a stretch as a number, and the country up to the next border.
+/// The first address of a range as a number, and the country up to the next border.
 type Border = (u128, Option<Country>);
 
 #[derive(Default)]
@@ -37,7 +37,8 @@ impl Borders {
         Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
     }
 
-    /// Says that this country holds the addresses from `first` on, which is above all earlier ones.
+    /// Records that the addresses from `first` on belong to this country. `first` must be above all
+    /// earlier borders.
     pub(super) fn push(&mut self, first: u128, country: Option<Country>) {
         if self.last.is_some_and(|(_, before)| before == country) {
             return;
@@ -62,7 +63,7 @@ impl Borders {
         self.starting_with(run).take_while(|(first, _)| *first <= address).last()?.1
     }
 
-    /// The first and last address of every stretch of wanted countries, in order; `end` is the
+    /// The first and last address of every range of wanted countries, in order; `end` is the
     /// highest address of the family.
     pub(super) fn stretches(&self, end: u128, wanted: impl Fn(Country) -> bool) -> Vec<(u128, u128)> {
         let mut stretches = Vec::new();
@@ -100,7 +101,7 @@ fn number_of(country: Option<Country>) -> u16 {
     letters.map_or(NOWHERE, |[high, low]| high * LETTERS + low)
 }
 
-/// [`NOWHERE`] begins with the character after Z, which is no country's.
+/// Decodes a country. [`NOWHERE`] gives `None`, because it begins with the character after Z.
 fn country_of(number: u16) -> Option<Country> {
     Country::try_from([number / LETTERS, number % LETTERS].map(|letter| b'A' + letter as u8)).ok()
 }

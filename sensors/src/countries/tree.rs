@@ -11,12 +11,11 @@ const MAX_STEPS: u32 = 1 << 23;
 /// Bits before an IPv4 address in an IPv6 tree.
 const BEFORE_V4: u32 = 96;
 
-/// The tree of a database.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Tree<'a> {
     /// The file, which begins with the tree.
     pub(super) bytes: &'a [u8],
-    /// The number of nodes.
+    /// The number of nodes in the tree.
     pub(super) nodes: u32,
     /// Size of a record in bits: 24, 28 or 32.
     pub(super) record_bits: u16,
@@ -34,7 +33,7 @@ pub(super) struct Part {
     pub(super) record: u32,
     /// The first address of the subtree, as a number.
     pub(super) first: u128,
-    /// Number of address bits below it.
+    /// The number of address bits that vary within the subtree.
     pub(super) open: u32,
 }
 

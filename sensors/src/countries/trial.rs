@@ -17,7 +17,7 @@ const MIN_COUNTRIES: usize = 20;
 /// Percentage of the sample that may change its country without confirmation. Between two months,
 /// one or two percent change.
 const MAX_CHANGED_PERCENT: usize = 20;
-/// How far after this host's clock a database may have been built, since clocks and time zones
+/// How far a database's build time may be ahead of this host's clock, since clocks and time zones
 /// differ.
 const AHEAD: Duration = Duration::from_secs(24 * 3_600);
 /// The golden ratio in 32 bits. Its multiples are evenly spread over all numbers.
@@ -96,7 +96,7 @@ fn sample_v4() -> impl Iterator<Item = IpAddr> {
     (0..SAMPLE).map(|number| Ipv4Addr::from_bits(number.wrapping_mul(GOLDEN)).into())
 }
 
-/// Like [`sample_v4`], for the assigned part of IPv6.
+/// Evenly spread addresses in the assigned part of IPv6, which are the same on every host.
 fn sample_v6() -> impl Iterator<Item = IpAddr> {
     (0..SAMPLE).zip(REGIONS.into_iter().cycle()).map(|(number, region)| {
         let [high, low] = [16, 0].map(|bits| (number.wrapping_mul(GOLDEN) >> bits) & 0xffff);

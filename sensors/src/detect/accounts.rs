@@ -15,7 +15,7 @@ use crate::table::{Fill, Table};
 
 /// Maximum number of accounts.
 const CAPACITY: usize = 49_152;
-/// Failed sources held for each account.
+/// The number of failed sources that are stored for each account.
 const SOURCES: usize = 8;
 /// How long after a success an account counts as in use.
 const IN_USE: Duration = Duration::from_secs(30 * 86_400);
@@ -79,7 +79,7 @@ impl Accounts {
         })
     }
 
-    /// Whether any source succeeded with it lately.
+    /// Whether any source has recently authenticated with this account.
     pub(crate) fn is_in_use(&self, account: u64, now: Timestamp) -> bool {
         let known = self.table.get(&account);
         known.is_some_and(|known| known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE)

@@ -11,7 +11,7 @@ use crate::table::Fill;
 /// detection does not depend on it.
 const MOST: usize = 4_096;
 
-/// The number of a name; 0 is none.
+/// The id of a user agent's name; 0 means no name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct AgentId(u16);
 

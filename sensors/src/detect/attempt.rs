@@ -19,9 +19,10 @@ pub(crate) struct Attempt {
     /// The account in a form that ignores its spelling.
     pub(crate) name: Name,
     /// Hash of the users that the request names. The victim treats requests for the same users
-    /// alike, so if one succeeds, the other was honest too.
+    /// alike, so if one such request succeeds, the others were legitimate too.
     pub(crate) users: u32,
-    /// Hash of the first nonce; 0 where the victim's responses are seen, because they say more.
+    /// Hash of the first nonce; 0 if the victim's responses are visible, because they are better
+    /// evidence.
     pub(crate) nonce: u32,
     /// Hash that differs between attempts and is the same for retransmissions.
     pub(crate) fingerprint: u64,
@@ -30,7 +31,7 @@ pub(crate) struct Attempt {
     pub(crate) is_proven: bool,
     /// The request came through a tunnel and may be forged.
     pub(crate) is_tunnelled: bool,
-    /// By its nonce count, the nonce was used before (RFC 7616, 3.4).
+    /// The nonce count shows that the nonce was used before (RFC 7616, 3.4).
     pub(crate) is_reused: bool,
     /// The victim may have sent the nonce lately, to this source or to another.
     pub(crate) may_have_valid_nonce: bool,
@@ -52,7 +53,8 @@ pub(crate) enum Masking {
     /// The attempt counts as rejected until it succeeds, because its response is overdue or its Via
     /// may keep the response from being matched.
     Counted,
-    /// A request for another account waits with the same branch, so a success may be that one's.
+    /// A request for another account is pending with the same branch, so a success may belong to
+    /// that request.
     SameBranch,
 }
 
@@ -70,7 +72,7 @@ pub(crate) struct Name {
 /// Hashes of the realms of a request's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Realms {
-    /// One realm twice, or two.
+    /// Two realms. A single realm is stored twice.
     Few([u32; 2]),
     /// More than two realms, which may be any.
     Many,
@@ -150,7 +152,7 @@ impl From<Echo> for CredentialState {
     }
 }
 
-/// The fields of a final response that count.
+/// The fields of a final response that decide an attempt's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -193,7 +195,8 @@ pub(crate) enum Ambiguity {
     OtherRealm,
     /// The response may be about the called number, or about a nonce that was used up.
     Call,
-    /// Like `Call`, and the source's earlier failures look like the barred calls of one person.
+    /// The rejection is ambiguous as for [`Self::Call`], and the source's earlier failures look
+    /// like the barred calls of one person.
     Barred,
     /// The victim has answered with an error or not at all, so it may be out of order.
     Unsaid,
@@ -221,7 +224,8 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
         401 | 407 => Ambiguity::None,
         403 | 404 | 604 if is_registration => Ambiguity::None,
         403 => Ambiguity::Call,
-        // These follow a right password: another registrar, or a longer interval.
+        // These responses follow a correct password: they ask for another registrar or a longer
+        // interval.
         300..=399 | 423 if is_registration => return AttemptOutcome::Neutral,
         400.. if is_registration && attempt.is_watched => Ambiguity::Unsaid,
         400 | 500..=599 | 603 if attempt.is_watched => Ambiguity::Unsaid,

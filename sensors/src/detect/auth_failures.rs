@@ -37,7 +37,8 @@ const STEADY_PER_MINUTE: usize = 7;
 pub(super) const STEADY_TRIES: u32 = 5;
 /// Mean gap of a telephone system that registers again after each rejection.
 const TRUNK_GAP: Duration = Duration::from_millis(1_900);
-/// Maximum number of gaps, and the longest of them. Their sum fits into 32 bits.
+/// The limits on the number of gaps and on the length of one, chosen so that their sum fits into 32
+/// bits.
 const MOST_GAPS: u32 = 1_000;
 const LONGEST_GAP_MILLIS: u32 = 3_600_000;
 const _: () = assert!(MOST_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX as u64);
@@ -73,10 +74,10 @@ pub(crate) struct AuthFailure {
     pub(crate) port: u16,
     pub(crate) strength: Strength,
     pub(crate) ambiguity: Ambiguity,
-    /// The request came over a connection. A phone may open a new one, from another port, because
-    /// each try.
+    /// The request came over a connection. A phone may open a new one, from another port, for each
+    /// try.
     pub(crate) is_connected: bool,
-    /// A phone or a trunk works at the source port.
+    /// A working phone or trunk uses the source port.
     pub(crate) is_at_phone: bool,
     /// Some source succeeded with the account lately.
     pub(crate) is_in_use: bool,
@@ -105,7 +106,7 @@ impl Span {
     }
 }
 
-/// How the tries of an account look, the most harmless last.
+/// The pattern of an account's tries, ordered from most to least suspicious.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Pace {
     /// Fast, uneven, or from changing ports.
@@ -156,13 +157,12 @@ impl AuthFailure {
         0 < self.earlier
     }
 
-    /// Whether an honest phone may get this rejection as a step on its way to a success.
+    /// Whether a legitimate phone may get this rejection just before it succeeds.
     pub(super) const fn is_step(&self) -> bool {
         matches!(self.ambiguity, Ambiguity::OldNonce | Ambiguity::OtherRealm) && !self.is_repeated()
     }
 
-    /// Whether a success may still follow: the rejection is such a step, or the response may be
-    /// late.
+    /// Whether a success may still follow: [`Self::is_step`] is true, or the response may be late.
     pub(super) fn may_pass(&self) -> bool {
         self.is_step() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
     }
@@ -223,7 +223,7 @@ impl Striker {
             // Double the capacity, up to the maximum.
             self.auth_failures.reserve_exact(self.auth_failures.len().max(FEW_AUTH_FAILURES).min(room - self.auth_failures.len()));
         }
-        // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
+        // A phone with an old nonce, behind a proxy with its own realm, is rejected once for each.
         let step = |auth_failure: &AuthFailure| (auth_failure.name, auth_failure.ambiguity == Ambiguity::OtherRealm);
         let earlier = self.auth_failures.iter().filter(|known| step(known) == step(&auth_failure)).count();
         auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
@@ -269,7 +269,7 @@ impl Striker {
         self.valid_nonces = self.valid_nonces.saturating_add(1);
     }
 
-    /// The failed authentications of the present run whose nonce may have been valid.
+    /// The number of failures in the current run whose nonce may have been valid.
     pub(super) const fn valid_nonces(&self) -> u32 {
         self.valid_nonces
     }
@@ -434,7 +434,7 @@ impl AccountFailures {
         now.since(self.last) < span.length()
     }
 
-    /// Notes from where and when a failed authentication came.
+    /// Records the origin and the time of a failed authentication.
     fn follow(&mut self, auth_failure: &AuthFailure) {
         self.port = self.port.filter(|port| port.get() == auth_failure.port);
         self.is_connected &= auth_failure.is_connected;

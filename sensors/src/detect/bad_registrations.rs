@@ -40,17 +40,18 @@ pub(crate) struct BadRegistrations {
     limits: Limits,
     proven: Table<Subject, Striker>,
     unproven: Table<Subject, Striker>,
-    /// By source and victim, and whether several accounts share the port.
+    /// The failures of known sources. The key is the source, the victim, and whether several
+    /// accounts share the port.
     known: Table<(Subject, Subject, bool), Known>,
     networks: Table<(Subject, u8), [Sliding; 3]>,
     deltas: Deltas,
-    /// The limit of the next failed authentication's system, if it has its own.
+    /// The limit of the system selected by [`Self::use_rules_of`], if that system has its own.
     own_limit: Option<u32>,
-    /// Whether the next failed authentication adds up with those of other hosts.
+    /// Whether failures at the selected system count towards the cluster's sum over all hosts.
     is_shared: bool,
 }
 
-/// A known source and failed authentications at one victim.
+/// The failed authentications of a known source at one victim.
 #[derive(Default)]
 struct Known {
     striker: Striker,
@@ -66,8 +67,8 @@ pub(crate) struct Outcome {
     pub(crate) other_ports: BTreeSet<u16>,
     /// The failure was not already counted on the other side of an address translation.
     pub(crate) is_new: bool,
-    /// The failed authentications may be those of phones that start together. The verdict should
-    /// wait for a success beside them.
+    /// The failed authentications may be those of phones that start together, so the verdict should
+    /// wait for a success from the same source.
     pub(crate) waits: bool,
     /// A known source has as many unproven failed authentications as an unknown source may have.
     pub(crate) may_be_forged: bool,
@@ -77,7 +78,7 @@ pub(crate) struct Outcome {
     pub(crate) failures: u32,
     /// No account has failed twice within the minute.
     pub(crate) are_first: bool,
-    /// The source has used a quarter of its budget for a minute.
+    /// The source has used a quarter of its per-minute budget.
     pub(crate) is_near: bool,
 }
 

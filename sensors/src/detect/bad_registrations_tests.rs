@@ -68,7 +68,8 @@ fn verdicts(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFail
     all
 }
 
-/// Like [`verdicts`], but returns what is dropped; `None` if the attack is only reported.
+/// Feeds in failed authentications and returns the scope of each drop; `None` if the attack is only
+/// reported.
 fn drops(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Option<Scope>)> {
     let dropped = |triggered: Triggered| (triggered.most != Sanction::Observe).then_some(triggered.scope);
     verdicts(facts, auth_failures).into_iter().map(|(number, triggered)| (number, dropped(triggered))).collect()
@@ -141,7 +142,7 @@ fn forged_sources_evict_no_proven_one() {
 /// Plays 200 failed authentications with this gap in seconds. Returns the first that triggers a
 /// rule.
 fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
-    // Uneven, like the pauses of a tool.
+    // The gaps are uneven, like the pauses of an attack tool.
     let auth_failures =
         (0..200).map(|number| wrong(number % accounts, number * gap * 1_000 + number % 2 * gap * 700));
     let auth_failures = auth_failures.map(|auth_failure| AuthFailure { is_in_use, ..auth_failure });

@@ -20,7 +20,7 @@ use super::auth_failures::{NAMES, Pace, Span, AuthFailure, Striker, Sum};
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
-/// Highest limit of the first rule.
+/// The upper bound on the per-minute limit.
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// The factor on the budget of a source whose address is proven, but which cannot be distinguished
 /// from a guesser yet.
@@ -52,8 +52,8 @@ impl Limits {
         }
     }
 
-    /// Phones do not try one account after the other, so half as many accounts as failed
-    /// authentications are enough.
+    /// The hourly limit on different failing accounts. It is half the limit on failed
+    /// authentications, because phones do not try one account after another.
     pub(super) fn accounts_of_hour(self) -> u32 {
         self.hour.div_ceil(2).clamp(2, NAMES as u32)
     }
@@ -98,7 +98,7 @@ pub(crate) struct Triggered {
     /// Failed authentications within the rule's window.
     pub(crate) count: u32,
     pub(crate) scope: Scope,
-    /// The highest sanction: none where it would hit working phones.
+    /// The highest permitted sanction. It is only a report where a drop would hit working phones.
     pub(crate) most: Sanction,
 }
 
@@ -111,7 +111,7 @@ pub(super) struct BudgetCheck<'a> {
 }
 
 impl BudgetCheck<'_> {
-    /// The rule with the hardest consequence; of equal ones, the first.
+    /// Returns the triggered rule with the most severe consequence; in a tie, the first one.
     pub(super) fn weigh(&self, is_on: impl Fn(Rule) -> bool) -> Option<Triggered> {
         // One account in use that fails all day long is a phone with an old password.
         let is_guessing = self.striker.has_several_accounts() || !self.auth_failure.is_in_use;
@@ -235,10 +235,10 @@ impl BudgetCheck<'_> {
     }
 }
 
-/// The evidence with which an unknown source's failed authentications reach a limit. For proof,
-/// proven failed authentications must nearly reach it and be at least half of all. Otherwise a
-/// forger could convict an address with unproven or a few replayed ones. Tools often invent the
-/// nonce of their first guesses, so three failed authentications of ten may be unproven.
+/// The evidence with which an unknown source's failed authentications reach a limit. It is proven
+/// only if the proven failures nearly reach the limit and are at least half of all. Otherwise a
+/// forger could get an address blocked with unproven failures or a few replayed ones. Tools often
+/// invent the nonce of their first guesses, so three failures in ten may be unproven.
 fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
     let is_proven =
         limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;

@@ -13,7 +13,7 @@ use super::Subject;
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
-/// How long an answered call counts, the same as a success.
+/// How long an answered call counts. A successful authentication counts just as long.
 const LASTS: Duration = Duration::from_secs(24 * 3_600);
 /// The number of answered calls that make a source a trunk. Reaching one or two extensions is not
 /// enough.
@@ -53,8 +53,8 @@ impl Callers {
         caller.is_due(now)
     }
 
-    /// Notes that the source has long checked the victim at a steady pace, as trunks do. Then one
-    /// answered call is enough. Returns whether to report it as a trunk.
+    /// Records that the source has long sent OPTIONS to the victim at a steady pace, as trunks do,
+    /// so that one answered call is enough. Returns whether to report it as a trunk.
     pub(crate) fn checks_steadily(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let caller = self.table.get_mut(&(Subject::of(source), Subject::of_system(victim, self.key)));
         caller.filter(|caller| now < caller.until).is_some_and(|caller| {
@@ -63,7 +63,7 @@ impl Callers {
         })
     }
 
-    /// Takes over a trunk that another sensor saw, or this one before a restart.
+    /// Restores a trunk that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, source: IpAddr, victim: IpAddr, until: Timestamp) {
         if let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key))) {
             caller.until = caller.until.max(until);

@@ -3,8 +3,8 @@
 
 use crate::paged::Paged;
 
-/// Buckets, and the hashes in each. A new hash pushes out the oldest of its bucket, whose request
-/// then proves no account.
+/// The number of buckets, and of hashes in each. A new hash evicts the oldest of its bucket, whose
+/// request can then no longer count as a success.
 const BUCKETS: usize = 1_024;
 const HASHES: usize = 16;
 

@@ -24,7 +24,8 @@ const CROWD: usize = 5;
 pub(super) const TOGETHER: u32 = 3;
 /// The longest time from a challenge to a phone's answer, also over a satellite.
 const ROUND_TRIP: Duration = Duration::from_secs(1);
-/// The factor on the limit for steps to a success within one [`ROUND_TRIP`].
+/// The factor on the limit for steps (harmless rejections before a success) within one
+/// [`ROUND_TRIP`].
 const AT_ONCE: u32 = TOGETHER * LENIENCE;
 /// Replaces [`AT_ONCE`] where the accounts are in use, or the sensor cannot know that yet. It
 /// applies only to expired nonces: a system refuses those whatever the password is, so a guesser
@@ -66,7 +67,8 @@ impl BudgetCheck<'_> {
         failures.clone().count() <= limit * factor && failures.filter(is_unproven).count() <= limit
     }
 
-    /// Whether this is a step that came before the first phone could answer its challenge.
+    /// Whether this is a step (a harmless rejection before a success) that came before the first
+    /// phone could answer its challenge.
     fn is_at_once(&self) -> bool {
         let Self { auth_failure, facts, .. } = *self;
         let (since, count) = self.striker.run();
@@ -79,8 +81,8 @@ impl BudgetCheck<'_> {
             && self.striker.valid_nonces() <= self.limits.minute * AT_ONCE
     }
 
-    /// Whether the hour and the day allow a wait. Otherwise a guesser would wait for ever, with a
-    /// new account each time.
+    /// Whether the hourly and daily budgets still allow the verdict to wait. Without this check, a
+    /// guesser could delay it for ever by trying a new account each time.
     fn keeps_longer_budgets(&self) -> bool {
         let Self { striker, auth_failure, limits, facts } = *self;
         let keeps = |(span, limit): (Span, u32)| {

@@ -13,7 +13,7 @@ use crate::table::Fill;
 /// How long a failed authentication waits before it is sent, because a sent one cannot be taken
 /// back. An honest client with an old nonce succeeds within a round trip after the rejection.
 const GRACE: Duration = Duration::from_secs(1);
-/// Maximum number of waiting failed authentications. Unproven ones take at most half of the room.
+/// Maximum number of waiting failed authentications. At most half of them may be unproven.
 const CAPACITY: usize = 16_384;
 
 /// A rejected password of an unknown source.

@@ -33,12 +33,10 @@ struct Network {
     answered: Sliding,
 }
 
-/// Result for a datagram.
+/// How a datagram compares with the rate limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flow {
-    /// Within the limits.
     Usual,
-    /// Over a limit.
     TooMuch,
     /// Over a limit, and the client did not ask for these answers.
     Unasked { answers: u32 },

@@ -14,7 +14,7 @@ use crate::paged::Paged;
 
 /// How long a generation collects sources.
 const GENERATION: Duration = Duration::from_secs(60);
-/// Bits of a generation, 4 MiB. When it is full, one answer in two hundred is wrong.
+/// The size of a generation in bits (4 MiB). A full one has one false positive in two hundred.
 const BITS: usize = 1 << 25;
 /// Bits set for each source.
 const HASHES: u32 = 3;

@@ -1,8 +1,8 @@
 //! Requests that guests of a watched bridge send to the outside, such as registrations at their
-//! carriers. They are no attacks on this host's systems, whatever the answers are.
+//! carriers. They are not attacks on this host's systems, whatever the responses are.
 //!
-//! A guest is known by its MAC address. It can write any source address, so this holds for the pair
-//! of source and destination only, and never at one of our own systems.
+//! A guest is identified by its MAC address. It can use any source address, so the exemption
+//! applies only to the pair of source and destination, and never at one of our own systems.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -4,7 +4,7 @@
 /// Whether a user part contains SQL or shell code.
 #[inline]
 pub(crate) fn is_injection(user: &[u8]) -> bool {
-    // Nearly all names end here.
+    // Fast path: nearly all names contain no suspect byte.
     let is_suspect = |byte: &u8| SUSPECT.get(usize::from(*byte)) == Some(&true);
     user.iter().any(is_suspect) && has_code(user)
 }

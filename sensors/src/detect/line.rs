@@ -3,12 +3,12 @@
 use log_format::event::Text;
 use sip::{Message, StartLine, Uri};
 
-/// Leading characters of a user that are shown.
+/// The number of leading characters of a user name that reports show.
 const USER_SHOWN: usize = 6;
 /// Maximum length of a quoted line, in bytes.
 const LONGEST: usize = 160;
 
-/// The first line. For a response also the method it answers.
+/// The first line of a message. For a response, the method that it answers is added.
 pub(crate) fn first_line(message: &Message<'_>) -> Text {
     let mut line = Vec::new();
     match message.start {

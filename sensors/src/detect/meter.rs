@@ -14,7 +14,7 @@ pub struct Rate {
     pub burst: u32,
 }
 
-/// Used part of a rate limit.
+/// Tracks how much of a [`Rate`] is used up.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Meter {
     /// When the full burst is available again.
@@ -33,7 +33,7 @@ impl Meter {
         true
     }
 
-    /// Takes back an event that does not count after all.
+    /// Refunds an event that turned out not to count.
     pub(crate) fn give_back(&mut self, rate: Rate) {
         self.empty_at = self.empty_at.before(rate.every);
     }
@@ -55,7 +55,7 @@ impl Sliding {
         self.newer = self.newer.saturating_add(amount);
     }
 
-    /// Takes back events that do not count after all.
+    /// Subtracts events that turned out not to count.
     pub(crate) fn take_back(&mut self, amount: u16) {
         let left = amount.saturating_sub(self.newer);
         self.newer = self.newer.saturating_sub(amount);
@@ -77,7 +77,7 @@ impl Sliding {
 
     fn rotate(&mut self, window: Duration, now: Timestamp) {
         let length = u64::try_from(window.as_nanos()).unwrap_or(u64::MAX).max(1);
-        // A u32 of one-second buckets lasts for more than a hundred years.
+        // With one-second buckets, a u32 overflows only after more than a hundred years.
         let bucket = u32::try_from(now.nanos() / length).unwrap_or(u32::MAX);
         match bucket.wrapping_sub(self.bucket) {
             0 => {}
@@ -88,7 +88,7 @@ impl Sliding {
     }
 }
 
-/// A time in whole seconds, for tables that need it short. A u32 lasts until 2106.
+/// A time in whole seconds, which keeps table entries small. It overflows in 2106.
 pub(super) fn seconds(at: Timestamp) -> u32 {
     u32::try_from(at.nanos() / 1_000_000_000).unwrap_or(u32::MAX)
 }

@@ -12,9 +12,11 @@ use super::auth_failures::{STEADY_GAP, STEADY_TRIES};
 pub(super) const LASTS: u32 = 24 * 3_600;
 /// Seconds for which a phone that keeps failing is remembered after its last success.
 const FAILS_FOR: u32 = 30 * LASTS;
-/// Seconds after which a silent second line, or a closed port, is forgotten.
+/// Seconds after which a closed port is forgotten, and likewise a silent second line (another
+/// account that fails at a phone's port).
 const HOUR: u32 = 3_600;
-/// Ports held for one account. A further one replaces the oldest, and inherits from it.
+/// The maximum number of ports of one account. A further port replaces the oldest, and inherits its
+/// state.
 const PORTS_OF_ACCOUNT: usize = 16;
 /// The pace of a device with stale credentials. Some phones try twice each time.
 const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
@@ -22,7 +24,7 @@ const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
 /// The lower half of an IPv6 address, or 0, and a port.
 pub(super) type Socket = (u64, u16);
 
-/// What works at a port, in ascending order.
+/// What successfully uses a source port, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) enum Port {
     #[default]
@@ -35,7 +37,7 @@ pub(crate) enum Port {
     Shared,
 }
 
-/// How a phone has come to be listed.
+/// How a phone was added to the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Datagram,
@@ -83,7 +85,7 @@ struct Tries {
 }
 
 impl Failures {
-    /// The account of the second line, unless that is forgotten.
+    /// The account of the second line; `None` if there is none or it has expired.
     fn second_line_account(&self, now: u32) -> Option<u32> {
         (now.saturating_sub(self.second.at) < HOUR).then_some(self.second_account)
     }
@@ -110,7 +112,8 @@ impl Failures {
 }
 
 impl Tries {
-    /// Counts a try. Returns whether the line is steady by now; `None` if it is too fast.
+    /// Counts a try. Returns whether the tries have a steady pace by now; `None` if they are too
+    /// fast.
     fn take(&mut self, now: Timestamp) -> Option<bool> {
         self.at = seconds(now);
         self.count = if self.meter.take(SLOW, now) { self.count.saturating_add(1) } else { 0 };
@@ -234,7 +237,7 @@ impl Office {
         }
     }
 
-    /// Different accounts that work, at most [`KnownSource::MAX_ACCOUNTS`].
+    /// The number of different working accounts, at most [`KnownSource::MAX_ACCOUNTS`].
     pub(super) fn accounts(&self, now: u32) -> u8 {
         count_accounts(self.phones.iter().filter(|known| known.works(now)), KnownSource::MAX_ACCOUNTS)
     }
@@ -246,13 +249,13 @@ impl Office {
         all
     }
 
-    /// The phone at this socket whose own credentials these are.
+    /// The phone at this socket that owns these credentials.
     pub(super) fn phone_at(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
         let index = self.index(socket, name.user).ok()?;
         self.phones.get_mut(index).filter(|known| known.has_login(name) && known.is_kept(now))
     }
 
-    /// The first phone at any port whose own credentials these are.
+    /// The first phone, at any port, that owns these credentials.
     pub(super) fn with_login(&mut self, name: Name) -> Option<&mut Phone> {
         self.phones.iter_mut().find(|known| known.has_login(name))
     }
@@ -281,7 +284,8 @@ impl Office {
         phone.failures.get_or_insert_default().returns.spares(socket, ended_at, now)
     }
 
-    /// Counts a failure of a phone's second line, as [`Tries::take`] does. An account may have one.
+    /// Counts a failure of a phone's second line, as [`Tries::take`] does. Each account may have
+    /// only one second line.
     pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
         let (index, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
         let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(seconds(now));
@@ -306,8 +310,9 @@ impl Office {
         failures.second.take(now)
     }
 
-    /// Notes that the port of a phone is closed for guesses. If that is the second one of its
-    /// account, returns all others: one account must not buy a guess for each port.
+    /// Records that a phone's port was closed for password guessing. If it is the account's second
+    /// closed port, returns the account's other ports, so that one account cannot get new guesses
+    /// at each port.
     pub(super) fn close_phone(&mut self, socket: Socket, now: u32) -> Vec<Socket> {
         let Some((index, name)) = self.at(socket, now).map(|(index, known)| (index, known.name)).next()
         else {

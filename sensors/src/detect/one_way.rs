@@ -20,7 +20,8 @@ const REPEAT: Duration = Duration::from_secs(32);
 /// Credentials that are repeated within this time are not a refresh. The shortest registration that
 /// registrars grant lasts a minute and is refreshed after half of it.
 const IN_A_ROW: Duration = Duration::from_secs(20);
-/// Credentials in a row that an honest phone sends: with its old nonce, and with the new one.
+/// The number of consecutive credentials that a legitimate phone sends: with its old nonce, and
+/// with the new one.
 const HONEST_ROW: u16 = 2;
 /// Maximum number of 401 responses that a client needs in one call.
 const FINALS: u16 = 6;
@@ -44,7 +45,7 @@ struct Call {
 /// What credentials show if the victim's responses are not seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sent {
-    /// Nothing: every phone sends its credentials this often.
+    /// The credentials are not repeated more often than any phone repeats them.
     Once,
     /// The credentials are repeated.
     Again,

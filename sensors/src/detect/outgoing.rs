@@ -31,7 +31,7 @@ const RETRY: Duration = Duration::from_secs(10);
 const USER_LASTS: Duration = Duration::from_secs(3_600);
 /// How long a system that has accepted a server counts as its carrier.
 const ACCEPTED_LASTS: Duration = Duration::from_secs(7 * 86_400);
-/// The time after reaching its limit by which an offence has been checked.
+/// An offence has been confirmed or dismissed within this time after it reached its limit.
 const CHECKED: Duration = GRACE.saturating_mul(2);
 /// The minimum time between two reports of the same offence of a sender.
 const REPORT_EVERY: Duration = Duration::from_secs(3_600);
@@ -43,7 +43,7 @@ pub(crate) struct Sender {
     pub(crate) origin: Origin,
 }
 
-/// What ties a packet to a server.
+/// The evidence that a packet comes from a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
     /// The packet has the server's address and comes from its NIC.
@@ -54,10 +54,10 @@ pub(crate) enum Origin {
     NicOnly,
 }
 
-/// What a server does to the outside.
+/// A kind of attack that a hosted server sends to the outside.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum OutgoingAttack {
-    /// Rejected registrations, each sooner after the last of its account than a device retries.
+    /// Rejected registrations of an account that follow each other faster than a device retries.
     Guessing,
     /// Different users that are refused or challenged.
     Enumeration,
@@ -85,7 +85,7 @@ impl OutgoingAttack {
     }
 }
 
-/// A request that starts something new.
+/// A request outside a dialog.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Request {
     pub(crate) sender: Sender,
@@ -99,7 +99,8 @@ pub(crate) struct Request {
 #[derive(Default)]
 struct Count {
     sum: Sliding,
-    /// Until when reaching the limit leads to nothing, because it is being checked or was reported.
+    /// Until when reaching the limit has no effect, because the offence is being checked or was
+    /// reported.
     quiet_until: Timestamp,
 }
 

@@ -20,7 +20,7 @@ use super::Subject;
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
 
-/// How long a partner is held after its last response.
+/// How long an address remains a partner after its last response.
 const LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// Minimum time between two reports of the same partner to the cluster.
 const REPORT_EVERY: Duration = Duration::from_secs(86_400);
@@ -36,7 +36,7 @@ const ASKED: usize = 4_096;
 const CAPACITY: usize = 16_384;
 /// Maximum number of networks in which a system has a carrier.
 const NETWORKS: usize = 4_096;
-/// Requests held for each pair: a call may ring while the system sends OPTIONS.
+/// The number of requests remembered for each pair. A call may ring while the system sends OPTIONS.
 const REQUESTS: usize = 4;
 
 /// A telephone system and an address.
@@ -53,7 +53,7 @@ struct Partner {
 #[derive(Debug, Clone, Copy, Default)]
 struct Asked {
     at: Timestamp,
-    /// Hashes of their branches, the newest first.
+    /// Hashes of the requests' branches, the newest first.
     branches: [u32; REQUESTS],
 }
 

@@ -11,7 +11,8 @@ use crate::keyed::{Key, Purpose};
 use crate::policy::Limit;
 use crate::table::{Fill, Table};
 
-/// Digits at the end that stay the same, about the length of a national number.
+/// The number of trailing digits that stay the same in a walk, about the length of a national
+/// number.
 const SUFFIX: usize = 9;
 /// Digits of the shortest whole number. Extensions have fewer.
 const SHORTEST: usize = 8;
@@ -19,7 +20,7 @@ const SHORTEST: usize = 8;
 const LONGEST: usize = 32;
 /// Maximum number of pairs of source network and number.
 const CAPACITY: usize = 32_768;
-/// Prefixes held for each number.
+/// The maximum number of prefixes remembered for each number.
 const PREFIXES: usize = 8;
 /// The number of forms of a number that a person tries by hand, and the minimum seconds for each.
 const BY_HAND: (u8, u64) = (5, 60);
@@ -32,7 +33,7 @@ struct Walk {
     proven: u8,
     /// When the last new prefix came.
     last: Timestamp,
-    /// The calls are not what a person does to set up a trunk.
+    /// The calls do not look like a person's attempts to set up a trunk.
     is_by_tool: bool,
 }
 
@@ -63,9 +64,10 @@ impl PrefixWalk {
         self.released.insert(network_of(source), now);
     }
 
-    /// Notes a refused call of a source; `is_proven` if it received the refusal. Returns the
-    /// prefixes if they reach the limit. Refusals that other addresses of the network received do
-    /// not prove this source. `is_forbidden`: the refusal was not for an unknown number.
+    /// Records a refused call, and returns the prefixes if they reach the limit. `is_proven` means
+    /// that the source received the refusal; refusals that other addresses of its network received
+    /// prove nothing about it. `is_forbidden` means that the call was refused for another reason
+    /// than an unknown number.
     pub(crate) fn called(
         &mut self,
         source: IpAddr,

@@ -1,7 +1,7 @@
 //! Distinguishes monitoring from scanning. Monitoring probes the same few systems again, slowly,
 //! and most of them answer. A scan probes ever new addresses, or several times a second.
 
-/// Seconds within which monitoring asks the same system again.
+/// Seconds within which monitoring probes the same system again.
 pub(crate) const COMES_BACK: u32 = 600;
 /// Requests that monitoring may send at once, beyond one a second.
 const AT_ONCE: u32 = 16;
@@ -17,7 +17,7 @@ const STEADY_GAP: u32 = 300;
 /// The requests of a source that may be monitoring: OPTIONS, and REGISTER without credentials.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Probes {
-    /// A bit for each address, by its hash.
+    /// A bit for each probed address, selected by its hash.
     addresses: [u32; 2],
     /// The time of the first request, in seconds.
     first: u32,

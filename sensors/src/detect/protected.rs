@@ -37,17 +37,18 @@ const CAPACITY: usize = 65_536;
 const MIN_SLOTS: usize = 4;
 /// The maximum number of phones. When it is reached, the list is cut back to seven eighths.
 const MAX_PHONES: usize = CAPACITY * MIN_SLOTS;
-/// The number of ports from which a trunk may work before it is seen there. A block spares them
-/// too.
+/// The number of SIP ports that a trunk is assumed to use even before it is seen there. A block
+/// spares them too.
 pub(crate) const TRUNK_PORTS: usize = 8;
 /// How many single ports of a source may be closed in an hour, beyond one for each phone.
 const SPARE_PORTS: usize = 8;
 /// A system counts as faulty if it has refused this many phones since its last success, or half of
 /// all its phones.
 const REFUSED: usize = 10;
-/// In `unsure_until`: the hour of uncertainty starts only when this sensor first sees the pair.
+/// A value of `unsure_until`: the hour of uncertainty starts only when this sensor first sees the
+/// pair.
 const UNTIL_FIRST_SEEN: u32 = u32::MAX;
-/// In place of a time: so long ago that every interval has passed.
+/// A time so long ago that every interval has passed.
 const NEVER: u32 = 0;
 
 /// What a telephone system has accepted from one source.
@@ -72,7 +73,7 @@ struct Successes {
     unsure_until: u32,
     recorded: u8,
     restored: u8,
-    /// A port from which several accounts succeeded, as behind a border controller; 0 if none.
+    /// A port from which several accounts succeeded, as behind an SBC; 0 if none.
     shared_port: u16,
     /// The host has restored this source's phones.
     has_restored_phones: bool,
@@ -92,7 +93,7 @@ struct System {
     unsure_until: u32,
 }
 
-/// What is known of a port and of the phones beside it.
+/// What is known about a source port and the other phones at its address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Neighbours {
     pub(crate) port: Port,
@@ -109,7 +110,7 @@ pub(crate) enum Exemption {
     NotThePassword,
     /// The password was probably right, unless another client shares the port.
     Perhaps,
-    /// A phone's own account, or its second line, fails slowly.
+    /// A phone's own account, or its second line (another account at its port), fails slowly.
     Slow { is_steady: bool },
 }
 
@@ -231,8 +232,8 @@ impl Protected {
         self.table.entry(pair)
     }
 
-    /// Removes old phones. If the list is still full, the system that holds most of it loses its
-    /// oldest sources.
+    /// Removes old phones. If the list is still full, evicts the oldest sources of the system with
+    /// the most entries.
     #[cold]
     fn evict(&mut self, now: u32) {
         let is_full = MAX_PHONES < self.held + MIN_SLOTS;
@@ -317,7 +318,8 @@ impl Protected {
         }
     }
 
-    /// As [`Office::spares_return`].
+    /// Records that a phone's credentials were refused at another port. Returns whether the refusal
+    /// is exempt; see [`Office::spares_return`].
     pub(crate) fn spares_return(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let known = self.table.get_mut(&self.pair(path.source, path.victim));
         let refused = socket(path.source, attempt.source_port);
@@ -406,7 +408,7 @@ impl Protected {
         self.systems.get(&Subject::of_system(system, self.key)).is_some_and(|system| !system.is_faulty())
     }
 
-    /// Whether these credentials work from this port.
+    /// Whether these credentials have succeeded from this port.
     pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let pair = self.pair(path.source, path.victim);
         let socket = socket(path.source, attempt.source_port);
@@ -467,7 +469,8 @@ impl Protected {
         (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS).then(|| addresses(path.source, sockets))
     }
 
-    /// As [`Office::close_phone`].
+    /// Records that a phone's port was closed. Returns further ports to close; see
+    /// [`Office::close_phone`].
     pub(crate) fn close_phone(&mut self, path: Path, port: u16, now: Timestamp) -> Vec<SocketAddr> {
         let known = self.table.get_mut(&self.pair(path.source, path.victim));
         let others = known.map(|known| known.office.close_phone(socket(path.source, port), seconds(now)));

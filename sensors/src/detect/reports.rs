@@ -21,9 +21,9 @@ const RELEASED: usize = 4_096;
 /// Maximum number of reports held. Forged sources can evict each other, which costs a repeated
 /// report.
 const CAPACITY: usize = 65_536;
-/// Rate limit for unproven verdicts over all sources, enough for every scanner of a bad day.
+/// Rate limit for unproven verdicts over all sources, enough for every scanner on a busy day.
 const UNPROVEN: Rate = Rate { every: Duration::from_millis(20), burst: 300 };
-/// Rate limit for all verdicts: the share that the cluster's log has for them.
+/// Rate limit for all verdicts, which bounds their share of the cluster's log.
 const ALL: Rate = Rate { every: Duration::from_millis(2), burst: 2_000 };
 /// Rate limit for notes over all sources.
 const NOTES: Rate = Rate { every: Duration::from_millis(100), burst: 100 };
@@ -62,7 +62,7 @@ pub(crate) enum VerdictScope {
     Port(u16),
     /// A network around the source, of this length.
     Network(u8),
-    /// One port of the source at one system; 0: all at which nothing works.
+    /// One port of the source at one system. Port 0 means all ports without a working phone.
     At(IpAddr, u16),
     /// An allowlisted source, which is not sanctioned. Once it leaves the allowlist, the next
     /// verdict is reported.
@@ -123,7 +123,7 @@ impl Reports {
         self.released.insert(subject, now);
     }
 
-    /// Takes back the verdict that was just noted, so that it suppresses no other.
+    /// Withdraws the verdict that was just recorded, so that it does not suppress later ones.
     pub(crate) fn take_back(&mut self, subject: Subject, now: Timestamp) {
         self.release(subject, now);
         self.unproven.give_back(UNPROVEN);
@@ -195,7 +195,7 @@ impl Reports {
         self.table.fill()
     }
 
-    /// Reports dropped by a rate limit.
+    /// The number of reports that a rate limit has dropped.
     pub(crate) const fn suppressed(&self) -> u64 {
         self.suppressed
     }

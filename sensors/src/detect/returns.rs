@@ -20,7 +20,7 @@ const COMES_BACK: u32 = 60;
 /// jitter.
 const EAGER_GAP: Duration = Duration::from_millis(900);
 /// Seconds for which the old contact may stay registered: the usual expiry of browser phones.
-const CONTACT_STANDS: u32 = 600;
+const CONTACT_EXPIRY: u32 = 600;
 /// The number of refusals of an account that are exempt in a day, over all its connections: twice
 /// the default budget of a port, and one every five seconds while the old contact is registered.
 pub(super) const ALLOWANCE: u32 = 120;
@@ -35,7 +35,7 @@ pub(super) struct Returns {
     from_socket: u32,
     /// A refusal came soon after the end of the phone's connection.
     has_come_back: bool,
-    /// The last refusal counted, so the next one does not.
+    /// The last refusal counted as a failure, so the next one is exempt.
     has_counted: bool,
 }
 
@@ -54,13 +54,13 @@ impl Returns {
         }
     }
 
-    /// Notes a refusal, and returns whether it is spared. `ended_at` is when the phone's connection
-    /// ended, in seconds. Without that end, every second refusal is spared.
+    /// Records a refusal, and returns whether it is exempt. `ended_at` is when the phone's
+    /// connection ended, in seconds. If it has not ended, every second refusal is exempt.
     pub(super) fn spares(&mut self, socket: Socket, ended_at: Option<u32>, now: Timestamp) -> bool {
         self.spared = self.used(seconds(now));
         self.from_socket = self.from_socket.min(self.spared);
         let gap = now.since(std::mem::replace(&mut self.last, now));
-        let longest = if self.has_come_back { CONTACT_STANDS } else { COMES_BACK };
+        let longest = if self.has_come_back { CONTACT_EXPIRY } else { COMES_BACK };
         let has_left = ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
         if has_left && EAGER_GAP <= gap {
             self.has_come_back = true;

@@ -20,15 +20,17 @@ use crate::keyed::{Key, Purpose};
 use crate::policy::{Limit, Limits};
 use crate::table::{Fill, Table};
 
-/// Maximum number of sources: many times the real attackers of a bad day, in 20 MiB.
+/// Maximum number of sources. The table takes 20 MiB, and is many times larger than the number of
+/// real attackers on a busy day.
 const CAPACITY: usize = 45_056;
-/// Users held for each source, twice the default limit.
+/// The number of users remembered for each source, twice the default limit.
 const USERS: usize = 16;
-/// Protected addresses held for each source, more than the default limit of an hour.
+/// The number of protected addresses remembered for each source, more than the default hourly
+/// limit.
 const VICTIMS: usize = 8;
 /// The maximum number of registrars that a phone tries in turn.
 const FALLBACKS: u8 = 6;
-/// Stands for the user where it does not matter.
+/// A placeholder for the user's hash where the user does not matter.
 const ANY_USER: u32 = 0;
 /// Seconds for which forgeable evidence matters: the longest window of these counts.
 const FORGEABLE_FOR: u32 = 3_600;
@@ -54,8 +56,8 @@ enum Step {
     Asked,
     /// Sent to a victim that never responded to any source.
     AskedUnseen,
-    /// Challenged, and a request about the sender's own user, such as a keepalive or a quality
-    /// report. Phones send those from their own ports, and many leave the challenge unanswered.
+    /// A request about the sender's own user, such as a keepalive or a quality report, was
+    /// challenged. Phones send those from their own ports, and many leave the challenge unanswered.
     ChallengedOwn,
     Challenged,
     /// Challenged, and the source is proven to have received the challenge.
@@ -100,7 +102,7 @@ impl User {
 }
 
 impl Step {
-    /// How much the step shows. Entries with a low weight are replaced first.
+    /// How strong this step is as evidence. Entries with a low weight are replaced first.
     const fn weight(self) -> u8 {
         match self {
             Self::None => 0,
@@ -111,8 +113,8 @@ impl Step {
     }
 }
 
-/// A source. The fields that every request needs come first, within one or two of eight cache
-/// lines.
+/// The counters of one source. The fields that every request needs come first, within one or two of
+/// its eight cache lines.
 #[derive(Debug, Clone, Copy, Default)]
 #[repr(C)]
 pub(crate) struct Source {
@@ -134,7 +136,7 @@ pub(crate) struct Source {
     pub(crate) is_counted: bool,
     /// The source has used a TLS session, so a later failure is an accident.
     pub(crate) uses_tls: bool,
-    /// The capture cut off some of its requests, which may have had credentials.
+    /// The capture truncated some of the source's requests, which may have had credentials.
     pub(crate) is_truncated: bool,
     /// The source sent REGISTER without credentials, as some monitoring does.
     has_register: bool,
@@ -148,11 +150,11 @@ pub(crate) struct Source {
     pub(crate) has_changed_agent: bool,
     /// The number of requested users that exist.
     found: u8,
-    /// When something that may have been forged last counted against it, in seconds.
+    /// When a request that may have been forged last counted against the source, in seconds.
     forgeable_at: u32,
-    /// The transaction of its last credentials while they wait for their response; otherwise 0.
+    /// The transaction of the source's last credentials while they await a response; otherwise 0.
     pub(crate) attempt: u64,
-    /// The user agent of its first request.
+    /// The user agent of the source's first request.
     pub(crate) agent: AgentId,
     victims: [Victim; VICTIMS],
     probes: Probes,
@@ -230,7 +232,6 @@ pub(crate) enum Count {
     Unanswered,
 }
 
-/// All sources.
 pub(crate) struct Sources {
     key: Key,
     table: Table<Subject, Source>,
@@ -349,8 +350,9 @@ impl Source {
         }
     }
 
-    /// Notes whether a request that counts against the source is proven. Returns whether all of the
-    /// last hour were: a phone's own connection must not prove what a forger has sent before it.
+    /// Records whether a request that counts against the source is proven. Returns whether all such
+    /// requests of the last hour were proven: a phone's own connection must not lend proof to what
+    /// a forger sent before it.
     #[inline]
     pub(crate) fn note_proof(&mut self, is_proven: bool, now: Timestamp) -> bool {
         if !is_proven {
@@ -370,7 +372,8 @@ impl Source {
         !self.has_register && self.probes.are_slow() && self.monitoring() == Monitoring::Yes
     }
 
-    /// Whether the source is monitoring. By REGISTER or in a burst, it asks for one user.
+    /// Whether the source is a monitoring system. One that uses REGISTER or sends bursts must ask
+    /// for a single user.
     pub(crate) fn monitoring(&self) -> Monitoring {
         if self.seeks_registrar() {
             let mut silent = self.victims.iter().filter(|victim| victim.name != 0 && !victim.is_heard);
@@ -581,7 +584,7 @@ impl Source {
         is_new
     }
 
-    /// The scheduled check is done.
+    /// Records that the scheduled check has run.
     pub(crate) fn check_done(&mut self) {
         self.has_check = false;
     }
@@ -618,7 +621,7 @@ impl Source {
         window.add(amount, limit, seconds(now))
     }
 
-    /// Takes back points that do not count after all.
+    /// Subtracts points that turned out not to count.
     pub(crate) fn refund_points(&mut self, amount: u16) {
         for points in [&mut self.points, &mut self.points_proven] {
             points.count = points.count.saturating_sub(amount);

@@ -9,7 +9,7 @@ use crate::keyed::{Key, Purpose};
 pub(crate) struct Subject(u64);
 
 impl Subject {
-    /// The length of the network that is one subject.
+    /// The prefix length of one IPv6 subject.
     pub(crate) const OWN: u8 = 64;
 
     /// The subject of a canonical address.
@@ -34,7 +34,7 @@ impl Subject {
         }
     }
 
-    /// The network around an address that one operator has: its /24, or its /48.
+    /// The /24 or /48 around an address, which usually belongs to one operator.
     pub(crate) fn network(address: IpAddr) -> u64 {
         Self::of(address).0 & if address.is_ipv4() { !0xff } else { !0xffff }
     }
@@ -44,7 +44,7 @@ impl Subject {
         if address.is_ipv4() { &[Self::OWN] } else { &[Self::OWN, 56, 48] }
     }
 
-    /// The first subject of the network of such a length.
+    /// The first subject of the network with this prefix length around the address.
     pub(crate) fn around(address: IpAddr, length: u8) -> Self {
         Self(Self::of(address).0 & u64::MAX << (Self::OWN - length))
     }

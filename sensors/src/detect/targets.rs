@@ -22,11 +22,11 @@ const CAPACITY: usize = 4_096;
 const NETWORKS: usize = 16_384;
 /// Failing hosts of one network that raise the level.
 const HOSTS: u32 = 4;
-/// Factor over the usual number of failing unknown sources that means an attack.
+/// More than this many times the usual number of failing unknown sources is an attack.
 const FACTOR: u32 = 3;
 /// Highest number of failing unknown sources that the first hour can set as usual.
 const FIRST_HOUR: u32 = 10;
-/// If at least one of this many new sources is proven, it is a busy hour and no flood.
+/// If at least one in this many new sources is proven, the traffic is a busy hour and not a flood.
 const PROVEN_PART: u32 = 10;
 /// How long a flood lasts after its last sign.
 const FLOOD_LASTS: Duration = Duration::from_secs(60);
@@ -75,7 +75,6 @@ struct Network {
 /// How many unknown sources fail at a system, compared with its usual hour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Level {
-    /// As usual.
     Usual,
     /// More unknown sources fail than usual. `is_news` is set once an hour.
     Raised { sources: u32, is_news: bool },
@@ -177,7 +176,7 @@ impl Target {
         Level::Raised { sources, is_news }
     }
 
-    /// Updates the usual number with the last hour, and with the quiet hours after it.
+    /// Updates the baseline `usual` with the last hour, and with the quiet hours after it.
     fn learn(&mut self, passed: u64) {
         let seen = self.unknown_sources.count() * 8;
         // The first hour sets the usual number, up to a maximum because it may be the hour of an

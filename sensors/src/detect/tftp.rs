@@ -22,13 +22,13 @@ use crate::tftp::{self, Packet};
 
 /// Maximum number of sources.
 const CAPACITY: usize = 8_192;
-/// Names held for each source.
+/// The number of file names remembered for each source.
 const NAMES: usize = 16;
 /// Transfers followed for each source. The server answers a request from a new port.
 const TRANSFERS: usize = 4;
 /// Files that each phone may request beyond the total limit.
 const FILES_OF_A_PHONE: u32 = 6;
-/// How long names and transfers are held.
+/// How long names and transfers are remembered.
 const KNOWN: Duration = Duration::from_secs(600);
 
 /// PXELINUX looks for its configuration under its UUID, its MAC and ever shorter prefixes of its
@@ -76,11 +76,11 @@ struct Transfer {
 /// What a packet triggers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TftpFinding {
-    /// Too many files.
+    /// The source requested too many files.
     TooMany,
-    /// Files of too many phones that do not exist.
+    /// The source requested the files of too many phones that do not exist.
     Unsuccessful { phones: u32 },
-    /// Files of too many phones, and the source's address is proven.
+    /// The source requested the files of too many phones, and its address is proven.
     Proven { count: u32 },
 }
 

@@ -72,7 +72,7 @@ impl UserAgents {
         self.blocked = blocked;
     }
 
-    /// Checks the agents of a message. The first blocked one counts.
+    /// Checks the user agents of a message. If several are blocked, returns the first.
     #[inline]
     pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<Claim<'a>> {
         let mut known = None;

@@ -32,15 +32,15 @@ struct Victim {
     is_reported: bool,
     /// The victim answers REGISTER.
     is_registrar: bool,
-    /// The port of its last response.
+    /// The port of the victim's last response.
     port: u16,
     /// A bit for each client that sent the victim a request, until enough of them were answered.
     asking: u64,
     /// A bit for each of these clients that the victim has answered.
     answered_clients: u64,
-    /// When a router or its own kernel last reported it unreachable.
+    /// When a router or the victim's own kernel last reported it unreachable.
     refused: Timestamp,
-    /// TLS clients that refused its certificate.
+    /// The number of TLS clients that refused the victim's certificate.
     certificate_refused: u32,
 }
 
@@ -110,8 +110,8 @@ impl Visibility {
         }
     }
 
-    /// Whether this address is a telephone system with several clients. A tap sees only our own
-    /// ones.
+    /// Whether this address is a telephone system with several clients. On a tap, only our own
+    /// systems are seen with several clients.
     pub(crate) fn is_system(&self, address: IpAddr) -> bool {
         self.known(address).is_some_and(Victim::is_system)
     }

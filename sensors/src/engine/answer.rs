@@ -22,11 +22,11 @@ use crate::transaction::Answered;
 /// The maximum number of challenges that are read from one response. Servers send one for each
 /// algorithm.
 const MAX_CHALLENGES: usize = 4;
-/// Points of a refused call to a foreign number.
+/// The offence points for a refused call to a foreign number.
 pub(super) const FOREIGN_CALL: u16 = 2;
 /// Response to a request of an unknown dialog (RFC 3261, 21.4.19).
 const NO_SUCH_CALL: u16 = 481;
-/// Points that an answered call takes back.
+/// The offence points that an answered call refunds.
 const ANSWERED_CALL: u16 = 2 * FOREIGN_CALL;
 
 /// The fields of a response's challenges, each read once.
@@ -94,9 +94,9 @@ impl Engine {
                 if let Some(source) = self.sources.get(path.source).filter(|source| source.attempt == key) {
                     source.attempt = 0;
                 }
-                self.judged(captured, &attempt, attempt_outcome, findings);
+                self.apply_outcome(captured, &attempt, attempt_outcome, findings);
                 if attempt.is_invented() {
-                    self.answer_to_question(captured, kind, answer, findings);
+                    self.answer_to_plain_request(captured, kind, answer, findings);
                 }
             }
             Answered::Unknown
@@ -104,7 +104,7 @@ impl Engine {
             {
                 self.answer_to_server(captured, answer, findings);
             }
-            Answered::Unknown => self.answer_to_question(captured, kind, answer, findings),
+            Answered::Unknown => self.answer_to_plain_request(captured, kind, answer, findings),
             Answered::Again => {}
         }
         // The nonce is recorded only after the attempt is judged, since the source did not have it
@@ -163,7 +163,7 @@ impl Engine {
         self.proofs.sent_tag(path.source, path.victim, tag, origin, seen.now);
     }
 
-    fn judged(
+    fn apply_outcome(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         attempt: &Attempt,
@@ -202,8 +202,8 @@ impl Engine {
         }
     }
 
-    /// A response to a request without credentials, or to one that was not captured.
-    fn answer_to_question(
+    /// Handles a response to a request without credentials, or to one that was not captured.
+    fn answer_to_plain_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
         kind: AttackKind,
@@ -414,8 +414,8 @@ impl Engine {
         }
     }
 
-    /// A response to a REGISTER where requests are not captured. The source is the receiver of the
-    /// response, and its address may be forged.
+    /// Handles a response to a REGISTER where requests are not captured. The source is the receiver
+    /// of the response, and its address may be forged.
     fn response_only(&mut self, captured: &CapturedMessage<'_, '_>, answer: Answer, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let call = self.key.hash(Purpose::Transaction).bytes(message.call_id().unwrap_or_default()).finish();
@@ -424,14 +424,14 @@ impl Engine {
         let attempt = self.attempt_unseen(captured);
         match inferred {
             Inferred::Nothing => {}
-            Inferred::Accepted => self.judged(captured, &attempt, AttemptOutcome::Success, findings),
+            Inferred::Accepted => self.apply_outcome(captured, &attempt, AttemptOutcome::Success, findings),
             Inferred::Rejected => {
-                self.judged(captured, &attempt, AttemptOutcome::AuthFailure(Strength::Unproven, Ambiguity::None), findings);
+                self.apply_outcome(captured, &attempt, AttemptOutcome::AuthFailure(Strength::Unproven, Ambiguity::None), findings);
             }
         }
     }
 
-    /// An attempt as far as the response describes it.
+    /// Reconstructs an attempt from its response, because the request was not captured.
     fn attempt_unseen(&self, captured: &CapturedMessage<'_, '_>) -> Attempt {
         let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         let owner = message.to().map(|to| to.parts()).unwrap_or_default();

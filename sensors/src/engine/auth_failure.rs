@@ -22,7 +22,8 @@ use crate::transaction::Path;
 /// The number of wrong passwords that an account's owner may need from an unknown address while
 /// others guess at the same system.
 const TRIES_OF_OWNERS: u32 = 4;
-/// The longest name of an extension. Carriers name their accounts by a whole number, or the like.
+/// The maximum length of an extension's name. Carriers use longer account names, such as a full
+/// telephone number.
 const EXTENSION: usize = 6;
 
 /// An attempt that no success has followed.
@@ -84,7 +85,7 @@ impl Engine {
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
             None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
-            // It may be a refused call of a phone that is missing from the list.
+            // The failure may be a refused call of a phone that is missing from the list of phones.
             None if facts.is_known && facts.neighbours.is_unsure && ambiguity != Ambiguity::None => {
                 strength = Strength::Weak
             }

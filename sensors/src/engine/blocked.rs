@@ -14,10 +14,10 @@ use crate::keyed::Key;
 use crate::observation::Verdict;
 use crate::table::{Fill, Table};
 
-/// Blocked sources held here. Packets of further ones are analysed in full.
+/// The maximum number of blocked sources. Packets of further ones are analysed in full.
 const CAPACITY: usize = 65_536;
-/// Verdicts held for repeated reports. Their quotations make them several times as large as an
-/// entry above.
+/// The maximum number of verdicts kept for repeated reports. With its quoted message, a verdict is
+/// several times as large as a blocked source's entry.
 const VERDICTS: usize = 16_384;
 
 #[derive(Default)]

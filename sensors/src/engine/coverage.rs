@@ -27,9 +27,9 @@ pub enum Coverage {
     Encrypted(SocketAddr),
     /// One of our systems sent a SIP response over UDP from this port, which is not watched.
     UnwatchedUdp(SocketAddr),
-    /// Like `UnwatchedUdp`, over TCP.
+    /// One of our systems sent a SIP response over TCP from this port, which is not watched.
     UnwatchedTcp(SocketAddr),
-    /// A report has a request that reached this address over a connection. The address is
+    /// A HEP report contains a request that reached this address over a connection. The address is
     /// unspecified if the reporter does not know its own.
     Reported(IpAddr),
     /// A telephone system has answered a blocked source from this port.
@@ -98,7 +98,7 @@ impl Engine {
         }
     }
 
-    /// Examines a report. Reporters call TLS "TCP", so any connection counts.
+    /// Examines a HEP report. Reporters label TLS as TCP, so any connection counts.
     pub(super) fn cover_report(&mut self, report: &Report<'_>) {
         if report.transport.is_connection()
             && !is_response(report.payload)

@@ -83,8 +83,8 @@ impl Engine {
         let attempt =
             &Attempt { masking: if branch.is_odd { Masking::Counted } else { Masking::None }, ..*attempt };
         let key = self.transactions.asked(path, (message, branch.value), *attempt, seen.now)?;
-        // Where no success is seen, nothing could take the failed authentication back. An ACK has
-        // no response.
+        // If the victim's successes are not seen, nothing could clear the failed authentication. An
+        // ACK has no response.
         if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))

@@ -39,8 +39,8 @@ pub(super) struct Detection {
     pub(super) agent: Text,
     pub(super) account: Text,
     pub(super) line: Text,
-    /// The source has used up a budget that already allowed for its being known, so being known
-    /// exempts it no further.
+    /// The source has used up a budget that was already raised for known sources, so being known
+    /// gives it no further exemption.
     pub(super) is_over_budget: bool,
     /// The highest sanction of the rule. Where the source address is often forged, that is
     /// rate-limiting the answers.
@@ -242,8 +242,8 @@ impl Engine {
         spared
     }
 
-    /// Notes a verdict. If it closes one port too many, returns a detection against all ports at
-    /// which nothing works.
+    /// Records the port that a verdict closes. If too many of the source's ports are closed,
+    /// returns a detection against all its ports without a working phone.
     fn port_closed(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> Option<Detection> {
         let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else { return None };
         if detection.evidence == Evidence::Unproven || !self.has_relationship(path, seen) {

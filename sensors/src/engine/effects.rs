@@ -29,12 +29,12 @@ const MAX_SPARED: usize = 262_144;
 const MAX_COUNTED: usize = 16_384;
 /// The maximum number of systems that are remembered as answering blocked sources.
 const MAX_SYSTEMS: usize = 256;
-/// Sources share 2 ^ 12 counters of requests. Sharing only makes a proof take longer.
+/// Sources share 2^12 request counters. A collision only delays the detection of a failed block.
 const SLOT_BITS: u32 = 12;
 /// A request is counted for at least this long, which is more than a response is repeated (64 x
 /// T1).
 const PERIOD: Duration = Duration::from_secs(40);
-/// Responses beyond the counted requests that prove nothing, since a capture can lose a frame.
+/// This many responses beyond the counted requests are tolerated, since a capture can lose a frame.
 const SLACK: u32 = 3;
 /// Once a block is this old, no earlier request is still open, and a fixed number of responses
 /// proves its failure.
@@ -44,10 +44,11 @@ const SETTLED_ANSWERS: u32 = 2;
 const REPORTS_LAG: Duration = Duration::from_secs(2);
 /// The kernel may end a block this much earlier than the sensor expects.
 const END_MARGIN: Duration = Duration::from_secs(10);
-/// A sensor learns of an unblocked or allowlisted address later than the kernel, so the proof of a
-/// failed block waits this long.
+/// A sensor learns of an unblocked or allowlisted address later than the kernel, so a failed block
+/// is confirmed only after this time.
 const CONFIRMED_AFTER: Duration = Duration::from_secs(3);
-/// How long the packets of blocked sources are analysed after an unconfirmed proof.
+/// How long the packets of blocked sources are analysed after a block seems to have failed, without
+/// confirmation.
 const DOUBT_LASTS: Duration = Duration::from_secs(30);
 
 /// Which packets of its source a block drops.
@@ -59,13 +60,13 @@ pub enum Reach {
     Denied,
     /// The signalling of the source's whole IPv6 /64.
     Network,
-    /// What goes to the cluster's SIP ports.
+    /// Packets to the cluster's SIP ports.
     Sip,
-    /// What one source port sends to the cluster's SIP ports.
+    /// Packets from one source port to the cluster's SIP ports.
     Port(u16),
-    /// What one port sends to this system.
+    /// Packets from one source port to this system.
     PortAtSystem(u16, IpAddr),
-    /// What goes to this system from the address or its /64, except from spared phones.
+    /// Packets to this system from the address or its /64, except from spared phones.
     AroundPhones(IpAddr),
 }
 
@@ -91,7 +92,7 @@ impl BlockChange {
     pub const PROOF_LASTS: Duration = Duration::from_secs(3_600);
 }
 
-/// The ends of a response.
+/// The endpoints of a response.
 #[derive(Clone, Copy)]
 struct Answer {
     system: SocketAddr,
@@ -105,7 +106,8 @@ struct Block {
     reach: Reach,
     since: Timestamp,
     until: Timestamp,
-    /// The source's recent requests at the first response, when all earlier frames have been read.
+    /// The number of the source's recent requests, which the system may still answer. It is set at
+    /// the first response, when all earlier frames have been read.
     owed: Option<u32>,
     answers: u32,
     settled_answers: u32,
@@ -122,7 +124,8 @@ impl Block {
     }
 }
 
-/// The state that all sources with one hash share. It saves other traffic any lookup.
+/// The state that all sources with one hash share. It lets traffic of unblocked sources skip the
+/// lookup of blocks.
 #[derive(Clone, Copy, Default)]
 struct Slot {
     requests: u16,
@@ -139,12 +142,12 @@ pub(super) struct Effects {
     held: usize,
     spared: HashSet<(SocketAddr, IpAddr), Key>,
     counted: Table<u64, ()>,
-    /// The proofs that wait for their confirmation, by system.
+    /// The responses that show a failed block and wait for confirmation, by system.
     waiting: BTreeMap<SocketAddr, (Answer, Timestamp)>,
     /// The systems that answer blocked sources, each with the time until which that is assumed.
     answering: BTreeMap<IpAddr, Timestamp>,
-    /// For how long the fast path should pause, according to the proofs since the host last fetched
-    /// this.
+    /// How long the fast path should pause, because of blocks that failed since the host last
+    /// fetched this value.
     pause: Option<Duration>,
 }
 
@@ -293,7 +296,7 @@ impl Effects {
 }
 
 impl Engine {
-    /// Follows changes that the kernel has taken, by a clock that shows `at` now.
+    /// Applies changes that the kernel has accepted. `at` is the current time.
     pub fn follow_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
         for change in changes { self.effects.follow(*change, now); }
@@ -358,7 +361,7 @@ impl Engine {
             && !self.prepared.policy.customers.lets_through(source, answer.system.ip())
     }
 
-    /// Reports the proofs whose blocks have stayed in force.
+    /// Reports the failed blocks that are still in force after [`CONFIRMED_AFTER`].
     pub(super) fn confirm_effects(&mut self, now: Timestamp) {
         self.effects.forget_old(now);
         let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| CONFIRMED_AFTER <= now.since(*at);

@@ -17,11 +17,11 @@ use crate::keyed::Purpose;
 use crate::observation::{Finding, Note};
 use crate::transaction::Path;
 
-/// What follows from a detection.
+/// The outcome of a detection.
 pub(super) enum Consequence {
     /// A verdict about this part of the source, limited by the evidence.
     Verdict(Scope),
-    /// Only a note.
+    /// A note, which is a finding without a sanction.
     Note(NoteKind),
     /// Nothing, because another rule reports the attack.
     Nothing,
@@ -84,7 +84,7 @@ impl Engine {
         is_about_form && (checks_steadily || self.protected.callers.has_called(path.source, path.victim, now))
     }
 
-    /// What works at a port of the source, and beside it.
+    /// Returns what is known about a port of the source and the other phones at its address.
     pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: PacketContext) -> Neighbours {
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
@@ -93,7 +93,7 @@ impl Engine {
         if is_trunk { Neighbours { port: Port::Trunk, ..neighbours } } else { neighbours }
     }
 
-    /// The ports from which a trunk may work before it is seen there: the first few for SIP.
+    /// The first few SIP ports, which a trunk is assumed to use even before it is seen there.
     pub(super) fn trunk_ports(&self, path: Path, seen: PacketContext) -> impl Iterator<Item = u16> {
         let is_trunk =
             self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
@@ -185,7 +185,7 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { message, path, seen, .. } = *captured;
-        // A system also checks its phones.
+        // A system also sends OPTIONS to its phones.
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
         let branch = self.branch(message);

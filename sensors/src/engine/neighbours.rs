@@ -23,9 +23,9 @@ use crate::transaction::Path;
 
 /// The maximum number of remembered verdicts, and of servers whose verdicts are rate-limited.
 const MAX_REPORTED: usize = 16_384;
-/// Nonces that servers send each other in five minutes.
+/// The number of nonces that servers are expected to send each other in five minutes.
 const NONCES: usize = 100_000;
-/// The rate of verdicts about one server, because each sanction.
+/// The rate limit for verdicts about one server, for each sanction.
 const VERDICTS: Rate = Rate { every: Duration::from_secs(1), burst: 16 };
 /// The minimum time between two equal verdicts without a sanction.
 const OBSERVED_EVERY: Duration = Duration::from_secs(3_600);
@@ -57,7 +57,8 @@ impl Neighbours {
 }
 
 impl Engine {
-    /// Gives the engine for servers the present policy. It exists while there are servers.
+    /// Updates the policy of the engine for messages between servers. That engine exists only while
+    /// there are servers.
     pub(super) fn follow_servers(&mut self) {
         if self.prepared.policy.servers.is_empty() {
             self.neighbours = None;
@@ -95,7 +96,7 @@ impl Engine {
             systems: main_policy.systems.iter().map(|(system, rules)| (alias(system), rules.clone())).collect(),
             ..Policy::default()
         };
-        // These rules take many sources from one network for a botnet.
+        // These rules would mistake many sources from one network for a botnet.
         policy.modes.set(Rule::DistributedGuessing, Mode::Off);
         policy.modes.set(Rule::Flood, Mode::Off);
         policy

@@ -43,7 +43,7 @@ impl Engine {
         self.count_violation((path, datagram.source_port), count, limit, seen, detection, findings);
     }
 
-    /// Another protocol on a SIP port over TCP.
+    /// Handles another protocol on a SIP port over TCP.
     #[cold]
     pub(super) fn not_sip(
         &mut self,

@@ -43,17 +43,18 @@ pub(super) struct PreparedPolicy {
     pub(super) watched_tcp: Ports,
     /// The TFTP rule is on for at least one system.
     pub(super) watches_tftp: bool,
-    /// Sorted.
+    /// The addresses that are never blamed, sorted.
     never: Vec<IpAddr>,
-    /// Sorted.
+    /// The decoy user names, sorted.
     canaries: Vec<Box<[u8]>>,
-    /// Each with its system, sorted.
+    /// Business partners, each with its system, sorted.
     partners: Vec<(IpAddr, IpAddr)>,
-    /// Sorted.
+    /// The MAC addresses of a watched bridge's guests, sorted.
     pub(super) guests: Vec<[u8; 6]>,
-    /// Sorted and disjoint: the gaps between servers are many.
+    /// The decoy networks, sorted and disjoint for a binary search: the unused ranges between
+    /// servers are many.
     decoys: Vec<IpNet>,
-    /// Sorted and disjoint.
+    /// The allowlisted networks, sorted and disjoint.
     allowlist: Vec<IpNet>,
 }
 
@@ -157,7 +158,7 @@ fn has(networks: &[IpNet], address: IpAddr) -> bool {
     networks.iter().any(|network| network.contains(&address))
 }
 
-/// The same addresses as sorted networks that do not overlap.
+/// Merges networks into a sorted list without overlaps.
 fn disjoint(networks: &Vec<IpNet>) -> Vec<IpNet> {
     let mut disjoint = IpNet::aggregate(networks);
     disjoint.sort_unstable();

@@ -63,8 +63,8 @@ impl Engine {
         known_sources
     }
 
-    /// Restores a known source that another sensor has seen, or this one before a restart. It lasts
-    /// until `until`, by a clock that shows `at` now.
+    /// Restores a known source that another sensor has seen, or this one before a restart. It
+    /// expires at `until`; `at` is the current time by the same clock.
     pub fn restore_known_sources(&mut self, known_sources: &KnownSource, at: Timestamp, until: Timestamp) {
         self.protected.restore(known_sources, until.since(at), self.timeline.at(at));
         self.restore_known_neighbours(known_sources, at, until);

@@ -21,11 +21,11 @@ use crate::policy::{Limit, Limits, TFTP};
 use crate::proof::TagOrigin;
 use crate::transaction::Path;
 
-/// The user that border controllers of carriers put into keepalives. Others name no user.
+/// The user name that carriers' SBCs put into keepalives. Other keepalives name no user.
 const KEEPALIVE: &[u8] = b"ping";
 /// A blocked user agent that administrators also use to test a system.
 const DIAGNOSTIC: &[u8] = b"sipsak";
-/// Points of an injection. A refused call to a foreign number has 2.
+/// The offence points for an injection. A refused call to a foreign number has 2.
 const INJECTION: u16 = 3;
 
 impl Engine {
@@ -127,8 +127,9 @@ impl Engine {
         }
     }
 
-    /// The first fragment of a packet, where the capture may lack all later ones: a filter by port
-    /// drops them. Credentials in it answer a challenge, although they cannot be judged.
+    /// Handles the first fragment of a packet. The capture may lack all later ones, since a filter
+    /// by port drops them. Credentials in the fragment answer a challenge, although they cannot be
+    /// judged.
     #[cold]
     pub(super) fn first_fragment(&mut self, fragment: &Fragment<'_>) {
         let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else { return };
@@ -205,7 +206,7 @@ impl Engine {
         })
     }
 
-    /// A request outside a dialog without credentials.
+    /// Handles a request outside a dialog without credentials.
     fn plain_request(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -286,8 +287,8 @@ impl Engine {
         rule != Rule::Enumeration || self.visibility.has_responded(path.victim)
     }
 
-    /// A request with the victim's tag: within a dialog, or the ACK of a refusal. Knowing the tag
-    /// proves that the source received the response.
+    /// Handles a request with the victim's tag: within a dialog, or the ACK of a refusal. Knowing
+    /// the tag proves that the source received the response.
     fn within_call(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -355,8 +356,8 @@ impl Engine {
         }
     }
 
-    /// A scanner's packet with the address of an exempt source: an attempt to get that address
-    /// blocked.
+    /// Reports a scanner's packet with the address of an exempt source, which is an attempt to get
+    /// that address blocked.
     #[cold]
     fn note_forged(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
@@ -369,7 +370,7 @@ impl Engine {
         self.note((path, captured.source_port), about, &detection, seen, findings);
     }
 
-    /// A datagram to a TFTP server, or between the ports of a transfer.
+    /// Handles a datagram to a TFTP server, or between the ports of a transfer.
     pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
         if !self.prepared.watches_tftp {
             return;

@@ -22,8 +22,8 @@ use crate::packet::{self, Packet};
 use crate::service::reader::is_relayed;
 use crate::transaction::Path;
 
-/// The maximum number of offences that wait for their check. A further one is found again some
-/// seconds later.
+/// The maximum number of offences that wait for their check. One that does not fit is detected
+/// again some seconds later.
 const MAX_SUSPICIONS: usize = 256;
 
 /// An offence of a server against the outside, which waits for its check.
@@ -147,7 +147,7 @@ impl Engine {
         }
     }
 
-    /// Reports the offences that still hold after their grace time, under the server's address.
+    /// Reports the offences that are confirmed after their grace time, under the server's address.
     pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
             let Suspicion { sender, offence, flow: (path, port), detection, seen } = due;

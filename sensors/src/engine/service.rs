@@ -1,5 +1,5 @@
-//! Gives the messages of followed telephone systems to the reader of their service, with what the
-//! engine knows of their senders.
+//! Passes the messages of followed telephone systems to the [`crate::service`] module, together
+//! with what the engine knows about their senders.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -20,8 +20,8 @@ impl Engine {
         self.service.drain()
     }
 
-    /// The messages of their phones and trunks since the last call, if there are `at_least` this
-    /// many.
+    /// The messages of the followed systems' phones and trunks since the last call, if there are
+    /// `at_least` this many.
     pub fn drain_signals(&mut self, at_least: usize) -> Option<Signals> {
         self.recorder.drain(at_least)
     }

@@ -1,7 +1,7 @@
-//! Credentials without a response. Some servers say nothing to a wrong password.
+//! Credentials without a response. Some servers do not respond to a wrong password.
 //!
-//! A guesser cannot wait for a timeout, so an attempt counts as soon as its source goes on. If the
-//! response comes after all, a success takes the failed authentication back.
+//! A guesser cannot wait for a timeout, so an attempt counts as failed as soon as its source sends
+//! the next one. If a success arrives after all, it clears the failed authentication.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use crate::transaction::Unanswered;
 
 /// Attempts that are closer together may be those of phones that start at once.
 const APART: Duration = Duration::from_millis(80);
-/// How long such attempts wait for their response, and how long at a system that answers nobody. At
-/// an overloaded system they wait until they expire.
+/// How long attempts less than [`APART`] apart wait for their response: normally, and at a system
+/// that answers no client. At an overloaded system they wait until they expire.
 const WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// Maximum number of attempts that wait. Further ones count when their transaction expires.
@@ -27,7 +27,7 @@ const MAX_WAITING: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Silence {
-    /// The transactions to look at again, soonest first.
+    /// The transactions to check again, soonest first.
     waiting: VecDeque<(Timestamp, u64)>,
     /// Until when provisional responses are read, because a watched call may wait for one.
     reads_until: Timestamp,
@@ -75,8 +75,8 @@ impl Engine {
         }
     }
 
-    /// Handles new credentials of a source whose last ones have no response yet. `is_replaced`: the
-    /// new ones have taken over their transaction.
+    /// Handles new credentials of a source whose last ones have no response yet. `is_replaced`
+    /// means that the new attempt has replaced the last one in its transaction.
     #[inline(never)]
     pub(super) fn goes_on(
         &mut self,
@@ -104,7 +104,7 @@ impl Engine {
         self.auth_failure(&rejected, attempt.strength(), ambiguity, findings);
     }
 
-    /// Whether the victim has answered others since, and without delay.
+    /// Whether the victim has promptly answered other requests since this attempt.
     fn is_passed_over(&self, last: &Unanswered, now: Timestamp) -> bool {
         self.visibility.has_answered_since(last.path.victim, last.since)
             && !self.transactions.is_overloaded(now)

@@ -1,5 +1,5 @@
-//! Detections that wait for what the source does next: phones that start together for their first
-//! success, and monitoring for its second round.
+//! Detections that are delayed to see what the source does next. Phones that start together get
+//! time for their first success, and monitoring gets time for its second round of probes.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -37,12 +37,12 @@ struct PendingDetection {
     flow: (Path, u16),
     detection: Detection,
     seen: PacketContext,
-    /// What worked from the source when the wait began.
+    /// The source's working phones when the wait began.
     neighbours: Neighbours,
 }
 
 impl PendingDetection {
-    /// The rules for passwords share one wait.
+    /// Whether this wait is for the path and the rule. All password rules share one wait.
     fn is_about(&self, path: Path, rule: Rule) -> bool {
         self.flow.0 == path && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
     }
@@ -111,8 +111,8 @@ impl Engine {
                 .is_some_and(|source| source.has_room_after_refusals(detection.count))
     }
 
-    /// Ends the wait of a source that went on. Returns `seen` with the frame that reached the
-    /// limit.
+    /// Ends the wait of a source that has continued its offences. Returns `seen` with the frame
+    /// that reached the limit.
     pub(super) fn stop_waiting(&mut self, path: Path, rule: Rule, seen: PacketContext) -> PacketContext {
         let waiting = &mut self.waiting.for_success;
         let pending =

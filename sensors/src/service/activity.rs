@@ -19,7 +19,7 @@ pub struct Activity {
     pub(super) served_on: Option<u16>,
     /// The system has reported a message of a connection over HEP, so its TLS traffic is readable.
     pub(super) has_reported: bool,
-    /// A TLS client has sent data whose session lasts, or that returns.
+    /// A TLS client with a long-lived session, or one that keeps returning, has sent data.
     pub(super) has_tls_client: bool,
     /// The addresses that have sent the system a request, or to which it has responded.
     pub(super) peers: BTreeMap<IpAddr, Peer>,
@@ -75,7 +75,7 @@ pub(crate) enum Sent {
     Close,
 }
 
-/// What has passed between a system and one address.
+/// The traffic between a system and one address.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Peer {
     /// The port and the user of requests that came before any response.
@@ -106,7 +106,7 @@ pub(super) enum Indicator {
         status: u16,
     },
     Called(Attempt),
-    /// An INVITE with credentials and this CSeq opens the call with this Call-ID.
+    /// An INVITE with credentials opens a call, identified by its Call-ID and CSeq.
     Authenticates {
         call: Id,
         cseq: u32,
@@ -143,7 +143,8 @@ pub(super) struct Attempt {
     pub(super) status: u16,
     #[serde(rename = "has_standing")]
     pub(super) is_known_source: bool,
-    /// The system takes calls to some numbers, and is not known to have the callee's.
+    /// The system accepts calls to some numbers, but the called number is not known to be one of
+    /// them.
     pub(super) is_to_other_number: bool,
 }
 
@@ -166,7 +167,7 @@ pub(super) struct Target {
 pub(super) enum Purpose {
     /// OPTIONS.
     Check,
-    /// An INVITE that opens a call. A proxy may relay that of an unknown source.
+    /// An INVITE that opens a call. A proxy may relay an unknown source's INVITE.
     Call {
         is_relayed: bool,
     },
@@ -178,7 +179,7 @@ pub(super) enum Purpose {
 pub(super) struct Registration {
     /// The address of record.
     pub(super) record: Id,
-    /// `None`: the phone has unregistered.
+    /// The added or refreshed contact; `None` if the phone has unregistered.
     pub(super) granted: Option<Grant>,
     /// All contacts that the address of record has now, if the response lists them.
     pub(super) contacts: Option<Vec<Id>>,
@@ -194,12 +195,12 @@ pub(super) struct Grant {
     pub(super) seconds: u32,
     /// The system's port, if the phone has registered over a connection.
     pub(super) connection: Option<u16>,
-    /// By its CSeq, the phone has registered before.
+    /// The CSeq shows that the phone has registered before.
     pub(super) is_refresh: bool,
 }
 
-/// The Call-ID with the tag of From, and with that of To. A call has the id with the caller's tag,
-/// which is in To when the callee sends a request.
+/// The two possible ids of a dialog: the Call-ID with the From tag, and with the To tag. A call is
+/// stored under the id with the caller's tag, which is in To when the callee sends a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Dialog {
     pub(super) from: Id,
@@ -219,7 +220,7 @@ pub(super) enum CallStep {
     Connected {
         timer: Option<u32>,
     },
-    /// The system has accepted an INVITE that is in a dialog, or that waited for too long.
+    /// The system has accepted a re-INVITE, or an INVITE that waited too long for its response.
     Accepted {
         timer: Option<u32>,
     },

@@ -30,7 +30,7 @@ pub(super) struct RequestedBinding {
 }
 
 impl RequestedBinding {
-    /// `None`: the request only asks which contacts there are.
+    /// Reads the requested binding; `None` if the REGISTER only queries the contacts.
     pub(super) fn of(request: &Message<'_>) -> Option<Self> {
         let contact = request.contact()?;
         Some(Self { contact: ids::of(&[contact.uri]), seconds: contact.expires().or(request.expires()) })
@@ -87,7 +87,8 @@ impl Request {
         Some(Self { requested, source, sender, has_credentials, user_agent, user_agent_length })
     }
 
-    /// What follows from a successful response. `connection` is the system's port, if it has one.
+    /// Builds the registration from a successful response. `connection` is the system's port if the
+    /// phone uses a connection.
     pub(super) fn accepted(&self, response: &Message<'_>, connection: Option<u16>) -> Option<Registration> {
         let record = response.to()?.parts();
         let listed = self.requested.listed(response);

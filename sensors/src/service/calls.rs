@@ -18,7 +18,7 @@ const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
 /// How long a response may be repeated (64 x T1). An ended call is remembered for this long.
 const REPEATS: Duration = Duration::from_secs(32);
-/// The minutes over which the share of failures is taken.
+/// The number of minutes over which the failure rate is computed.
 const MINUTES: u64 = 15;
 
 /// The stage of a call leg. A leg that times out is forgotten, whatever its stage.
@@ -68,13 +68,15 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// An outgoing leg belongs to an incoming call if there is one for it. The others are paired,
-    /// as when a system calls two parties and connects them.
+    /// Derives the number of calls from the legs. Each outgoing leg belongs to an incoming call if
+    /// one is left for it. The other outgoing legs are paired, as when a system calls two parties
+    /// and connects them.
     pub(super) const fn calls(self) -> u32 {
         self.incoming + self.outgoing.saturating_sub(self.incoming).div_ceil(2)
     }
 
-    /// A call to a carrier is usually the other leg of an incoming one, so the two are not added.
+    /// The percentage of failed calls. A call to a carrier is usually the other leg of an incoming
+    /// call, so the two counts are not added.
     pub(super) fn failed_percent(self) -> Option<u8> {
         let failed = self.failed.max(self.failed_at_carriers);
         let all = self.ended.max(self.placed);
@@ -85,7 +87,7 @@ impl Tally {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Calls {
     legs: BTreeMap<Id, Leg>,
-    /// The oldest first.
+    /// The counts for each minute, oldest first.
     minutes: VecDeque<Minute>,
 }
 
@@ -114,7 +116,7 @@ impl Calls {
         self.legs.len()
     }
 
-    /// Follows a step. Returns false if a call is lost because `has_room` is false.
+    /// Applies an event of a dialog. Returns false if a call is lost because `has_room` is false.
     pub(super) fn step(&mut self, dialog: Dialog, step: CallStep, has_room: bool, now: Timestamp) -> bool {
         let id = if self.legs.contains_key(&dialog.to) { dialog.to } else { dialog.from };
         let before = self.legs.get(&id).filter(|leg| now < leg.until).map(|leg| leg.stage);
@@ -138,7 +140,7 @@ impl Calls {
             }
             (CallStep::Refused { status, .. }, Some(Stage::Ringing))
             | (CallStep::Refused { status, is_known: true }, None) => {
-                // These ask the caller to try again in the same dialog.
+                // These statuses ask the caller to try again in the same dialog.
                 if before.is_none() && matches!(status, 300..=399 | 420..=423 | 484) {
                     return true;
                 }
@@ -200,7 +202,7 @@ impl Calls {
         }
     }
 
-    /// Handles a short time in which no sensor has watched.
+    /// Handles a short gap in the capture.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
         for leg in self.legs.values_mut() { leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)); }
     }

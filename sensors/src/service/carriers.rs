@@ -1,4 +1,4 @@
-//! Whether the carriers of a system take its calls and answer its checks.
+//! Tracks whether a system's carriers accept its calls and answer its OPTIONS requests.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -17,17 +17,17 @@ use super::wait::Wait;
 const MAX_CARRIERS: usize = 64;
 /// The maximum number of addresses that are kept for one peer.
 const MAX_ADDRESSES: usize = 8;
-/// The number of different refused numbers that counts as a failure, and then the number of
-/// refusals in a row that does.
+/// Refusals count as a failure when they involve this many different numbers, or reach the number
+/// in a row that the next constant gives.
 const NUMBERS: usize = 4;
 const ROW: u32 = 8;
 /// How soon a system passes a carrier's refusal on to its caller.
 const PASSED_ON_WITHIN: Duration = Duration::from_secs(5);
 
-/// The calls that a carrier has refused since it took one.
+/// The calls that a carrier has refused since it last accepted one.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 struct RefusalStreak {
-    /// No more than [`NUMBERS`].
+    /// The different refused numbers, at most [`NUMBERS`].
     numbers: BTreeSet<Id>,
     count: u32,
     status: u16,
@@ -38,7 +38,7 @@ struct RefusalStreak {
 struct Carrier {
     /// The carrier's addresses that have responded, the oldest first.
     addresses: VecDeque<SocketAddr>,
-    /// The peer has responded to a REGISTER or to a check without a user, or has answered a call.
+    /// The peer has responded to a REGISTER or to OPTIONS without a user, or has answered a call.
     is_known: bool,
     answers_checks: bool,
     takes_calls: bool,
@@ -69,8 +69,8 @@ impl Carrier {
     }
 
     fn answered_check(&mut self) {
-        // The carrier was unreachable altogether. Otherwise only a call shows that calls get
-        // through again.
+        // If the carrier was entirely unreachable, any response ends the failure. Otherwise only a
+        // call shows that calls get through again.
         if self.checks.is_silent() {
             self.calls = Wait::default();
             self.unanswered = 0;
@@ -177,7 +177,8 @@ impl Carriers {
         self.0.values().any(|held| held.is_silent() || has_refused(&held.refused))
     }
 
-    /// Call it only when all facts up to `now` are in. Returns the calls that have failed silently.
+    /// Expires unanswered requests, and returns the number of calls that failed without a response.
+    /// Call it only when all facts up to `now` have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) -> u32 {
         let failed = self.0.values_mut().map(|held| {
             held.checks.settle(now);
@@ -206,7 +207,8 @@ impl Carriers {
         }
     }
 
-    /// Takes over what a former host knew, except where this one has seen a carrier work.
+    /// Merges the state from the server's former host, except for carriers that this host has seen
+    /// working.
     pub(super) fn merge(&mut self, former: Self) {
         for (host, former) in former.0 {
             let Some(carrier) = self.enter(&host, former.used_at) else { continue };

@@ -14,24 +14,24 @@ const LONGEST_WAIT: Duration = Duration::from_secs(2 * 3_600);
 /// How long a HEP report shows that TLS traffic is readable. Keep-alives in between are not
 /// reported.
 const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
-/// How much later than its packet the report of a message may come.
+/// How long after a packet its HEP report may arrive.
 const REPORT_TAKES: Duration = Duration::from_secs(10);
 /// How much later than its activity a sensor's hint about the same packet may come.
 const COVERAGE_HINT_TAKES: Duration = Duration::from_secs(5);
-/// A system takes no call within this time after its start.
+/// A system accepts no call within this time after its start.
 const BOOT_TAKES: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Completeness {
-    /// Since when the system is watched without a gap; `None`: since it exists.
+    /// Since when the system has been watched without a gap; `None` means since its creation.
     since: Option<Timestamp>,
     /// The longest registration that shows how long unseen phones may take to refresh.
     interval: Option<Duration>,
-    /// The system has restarted since then, so it has no older calls.
+    /// The system has restarted since the watch began, so it has no older calls.
     has_restarted: bool,
     /// The first and the last TLS data that no report has explained.
     encrypted: Option<(Timestamp, Timestamp)>,
-    /// The last data of a TLS client whose session lasts, or that returns.
+    /// When a long-lived or returning TLS client last sent data.
     client_at: Option<Timestamp>,
     reported_at: Option<Timestamp>,
     /// When the system last answered on a port that is not watched.
@@ -84,7 +84,8 @@ impl Completeness {
         self.has_restarted |= self.since.is_none_or(|since| since <= began.after(BOOT_TAKES));
     }
 
-    /// Notes a registration. After the wait, only an unseen phone that refreshes prolongs it.
+    /// Records a registration. Once the wait for all phones is over, only a refresh by an unseen
+    /// phone prolongs it.
     pub(super) fn granted(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
         if !self.has_waited(now) || (is_new && grant.is_refresh) {
             self.interval =
@@ -106,7 +107,7 @@ impl Completeness {
         self.client_at = Some(now);
     }
 
-    /// Notes TLS data. That of a single short visit hides no phone.
+    /// Records TLS data. A single short session is ignored, since it cannot be a phone's.
     pub(super) fn encrypted(&mut self, now: Timestamp) {
         let is_client = self.client_at.is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
         if is_client && self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {

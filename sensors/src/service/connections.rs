@@ -1,4 +1,5 @@
-//! The TCP connections of one system, with the numbers that wake their peers after a restart.
+//! The TCP connections of one system, with the sequence numbers needed to make their peers
+//! reconnect after a restart.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -79,8 +80,8 @@ impl Connections {
         }
     }
 
-    /// Forgets the connections that were last used before this time, or a day ago. If the table is
-    /// nearly full, the older half of those without a phone goes too.
+    /// Forgets the connections that were last used before this time, or more than a day ago. If the
+    /// table is nearly full, also forgets the older half of those without a phone.
     pub(super) fn sweep(
         &mut self,
         before: Timestamp, now: Timestamp,

@@ -1,4 +1,4 @@
-//! Short names for calls, contacts and transactions. They have no secret, since they must be the
+//! Short ids for calls, contacts and transactions. The hashes are not keyed, since they must be the
 //! same in all sensors and after a restart.
 
 use log_format::event::Text;

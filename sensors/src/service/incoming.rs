@@ -61,14 +61,15 @@ struct Challenge {
 /// The short-lived state that decides which incoming calls count as refused.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Incoming {
-    /// The oldest first.
+    /// The challenges that wait for credentials, oldest first.
     challenges: VecDeque<Challenge>,
     /// The last caller of a number that is not known as the system's.
     last_misdialler: Option<Id>,
 }
 
 impl Incoming {
-    /// Judges a call that was not taken. `is_proven`: the system itself has used that carrier.
+    /// Judges a call that was not accepted. `is_proven` means that the system itself has used that
+    /// carrier.
     pub(super) fn refused(&mut self, attempt: &Attempt, is_proven: bool, row: &mut Refusals, now: Timestamp) {
         let Attempt { call, cseq, caller, callee, status, .. } = *attempt;
         match Response::of(status) {
@@ -96,7 +97,8 @@ impl Incoming {
         self.challenges.retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
     }
 
-    /// Counts the challenges that were not answered. Call it only when all facts up to `now` are in.
+    /// Counts the challenges that were not answered. Call it only when all facts up to `now` have
+    /// arrived.
     pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
         let due = self.challenges.iter().take_while(|challenge| ANSWERED_WITHIN <= now.since(challenge.at)).count();
         for Challenge { party, status, at, .. } in self.challenges.drain(..due) {

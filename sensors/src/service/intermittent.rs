@@ -13,7 +13,8 @@ const MAX_INTERMITTENT: usize = 4_096;
 /// How long a phone is remembered after its last absence: longer than a holiday.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 
-/// Phones, by address of record and user agent; and the addresses of record whose phones have left.
+/// The last absence of each intermittent phone, by address of record and user agent. Also holds the
+/// addresses of record whose phones have left.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct IntermittentPhones(BTreeMap<Id, Timestamp>);
 

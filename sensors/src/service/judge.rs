@@ -147,7 +147,8 @@ impl System {
         }
     }
 
-    /// Decides what has waited for long enough. Call it only when all facts up to `now` are in.
+    /// Evaluates the requests whose timeout has passed. Call it only when all facts up to `now`
+    /// have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         if self.is_stopped {
             self.trunks.postpone(now);

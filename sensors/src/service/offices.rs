@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize};
 use super::ids::Id;
 use super::phones::{Absence, Phones};
 
-/// The maximum number of gone offices of one system. Further ones are found when there is room.
+/// The maximum number of gone offices of one system. Further ones are found once an entry is free.
 const MAX_GONE: usize = 1_024;
 /// The maximum number of an office's phones that are kept to recognise it at a new address.
 const MAX_DEVICES: usize = 32;
-/// An office is missed if it had this many phones that stayed for [`STEADY_AFTER`], and so through
-/// a night.
+/// An office is reported as missing if it had this many phones that stayed for [`STEADY_AFTER`],
+/// which includes a night.
 const STEADY_PHONES: usize = 2;
 const STEADY_AFTER: Duration = Duration::from_secs(16 * 3_600);
-/// An office is also missed if this many phones leave it within a short time.
+/// An office is also reported as missing if this many phones leave it within a short time.
 const SUDDEN_PHONES: usize = 3;
 const SUDDEN_WITHIN: Duration = Duration::from_secs(150);
 
@@ -56,7 +56,7 @@ impl Gone {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Offices {
     gone: BTreeMap<IpAddr, Gone>,
-    /// All phones of the system together.
+    /// Set if all of the system's phones are gone.
     all: Option<Gone>,
 }
 

@@ -15,17 +15,18 @@ use super::intermittent::IntermittentPhones;
 use super::ids::{self, Id};
 use super::presence::Presence;
 
-/// How long a lapsed phone is remembered, unless its office is missed.
+/// How long a lapsed (expired) phone is remembered, unless its office is reported as missing.
 pub(super) const LAPSED_LASTS: Duration = Duration::from_secs(24 * 3_600);
-/// The longest registration that is believed.
+/// The upper bound on a registration's expiry, in seconds.
 const MAX_SECONDS: u32 = 7 * 24 * 3_600;
 /// How much earlier or later than usual a phone may refresh.
 const JITTER: Duration = Duration::from_secs(1);
 /// A shorter absence does not interrupt a phone's presence.
 const BREAK: Duration = Duration::from_secs(300);
-/// A phone that went so shortly before the end of a run was cut off by the stop.
+/// A phone that disappeared within this time before the system stopped counts as cut off by the
+/// stop.
 const STOP_TAKES: Duration = Duration::from_secs(60);
-/// After so long an absence a phone is one that comes and goes, even if its whole office was gone.
+/// A phone that was absent for this long counts as intermittent, even if its whole office was gone.
 const NIGHT: Duration = Duration::from_secs(4 * 3_600);
 
 /// An address of record and a contact.
@@ -67,8 +68,8 @@ impl Binding {
         self.presence.is_exempted && self.presence.unreachable_since(now).is_none()
     }
 
-    /// Exempts a lapse if the phone's refresh may be due, which it is from half of its registration
-    /// on.
+    /// Exempts a lapse if the phone's refresh may have been due between these times. A refresh is
+    /// due once half of the registration has passed.
     fn exempt(&mut self, from: Timestamp, to: Timestamp) {
         let due = self.refreshed_at.after(self.phone.until.since(self.refreshed_at) / 2);
         self.presence.is_exempted |= due <= to && from < self.phone.until;
@@ -155,7 +156,7 @@ impl Phones {
         })
     }
 
-    /// The addresses and devices of the phones that are there.
+    /// The addresses and devices of the phones that are present.
     pub(super) fn present(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Id)> {
         let present = self.bindings.values().filter(move |held| held.gone_since(now).is_none());
         present.map(|held| (held.phone.address.ip(), held.device))
@@ -208,7 +209,8 @@ impl Phones {
         (self.len() != 0 || !self.intermittent.is_empty()) && self.present(now).next().is_none()
     }
 
-    /// The phones of the addresses where none is left, by address; and whether that is everywhere.
+    /// The phones of the addresses where no phone is left, sorted by address, and whether that
+    /// applies to all addresses.
     pub(super) fn of_empty_addresses(&self, now: Timestamp) -> (Vec<Absence>, bool) {
         let counted = || self.bindings.values().filter(|held| !held.presence.is_left_out);
         let mut absences = Vec::from_iter(counted().filter_map(|held| {
@@ -272,7 +274,8 @@ impl Phones {
         same.map(|held| held.phone.address)
     }
 
-    /// The latest contact with the account and the user agent of a grant, at its address if any is.
+    /// The latest contact with the same account and user agent as the grant, preferring one at the
+    /// grant's address.
     fn twin(&self, record: Id, grant: &Grant) -> Option<&Binding> {
         let all = self.bindings.range(contacts_of(record)).map(|(_, held)| held);
         all.filter(|held| held.phone.user_agent == grant.user_agent)
@@ -345,8 +348,8 @@ impl Phones {
         u32::try_from(longest.as_secs()).ok()
     }
 
-    /// Awaits the phones that were there at this time and have not registered since `next`. Returns
-    /// how many were there.
+    /// Marks as awaited the phones that were present at `at` and have not registered since `next`.
+    /// Returns how many phones were present.
     pub(super) fn await_all(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let mut phones = 0;
         for held in self.bindings.values_mut().filter(|held| !held.presence.is_left_out) {
@@ -359,9 +362,9 @@ impl Phones {
         phones
     }
 
-    /// Handles a start of the system from the data of an earlier time. A long registration that it
-    /// granted since then ends when the one before did, and a first one is gone. Short ones are
-    /// soon renewed.
+    /// Handles a start of the system from older data, as after a restore. A long registration that
+    /// was granted after `data_at` ends when the previous one did, and a first registration is
+    /// lost. Short registrations are soon renewed anyway.
     pub(super) fn go_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
         let is_unknown = |held: &&mut Binding| {
             held.is_awaited
@@ -421,7 +424,8 @@ impl Phones {
         self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.closed(port, now));
     }
 
-    /// Call it only when all facts up to `now` are in.
+    /// Marks the phones whose OPTIONS have timed out. Call it only when all facts up to `now` have
+    /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         for held in self.bindings.values_mut() { held.presence.settle(now); }
     }

@@ -1,4 +1,4 @@
-//! Whether one registered phone is there, and for how long it has been.
+//! Whether one registered phone is present, and since when.
 
 use std::time::Duration;
 
@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::wait::Wait;
 
-/// A connection that is closed sooner after its first REGISTER was not meant to be kept.
+/// A connection that is closed within this time after its first REGISTER was not meant to be
+/// persistent.
 const KEPT_AFTER: Duration = Duration::from_secs(5);
 /// How long a phone may take to connect again.
 const RECONNECTS_WITHIN: Duration = Duration::from_secs(10);
@@ -25,7 +26,7 @@ pub(super) struct Presence {
     /// office.
     #[serde(rename = "is_excused")]
     pub(super) is_exempted: bool,
-    /// The phone has registered elsewhere, or a person has dismissed its absence.
+    /// The phone has registered elsewhere, or a user has dismissed its absence.
     pub(super) is_left_out: bool,
 }
 
@@ -42,7 +43,7 @@ impl Presence {
         }
     }
 
-    /// Whether the phone has answered the last check whose time is up.
+    /// Whether the phone answered the last OPTIONS request whose timeout has passed.
     pub(super) const fn is_responsive(&self) -> bool {
         self.answers_checks && !self.checks.is_silent()
     }

@@ -334,8 +334,8 @@ impl Reader {
         self.note(system, Fact::Call(ids::dialog(message), step), is_provoked);
     }
 
-    /// A response counts only if it repeats the branch of the system's request, which no third
-    /// party knows.
+    /// Handles a peer's response. It counts only if it repeats the branch of the system's request,
+    /// which no third party knows.
     fn peer_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
         let message = transit.message;
         let system = transit.to.ip();

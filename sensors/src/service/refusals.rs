@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Id;
 
-/// A burst of refusals is a failure: this many of them, within the time and with the number of
-/// parties that follow.
+/// This many refusals in a burst are a failure. The next two constants give the burst's time window
+/// and its number of different parties.
 const BURST: usize = 5;
 const BURST_WITHIN: Duration = Duration::from_secs(600);
 const BURST_PARTIES: usize = 3;
@@ -22,7 +22,8 @@ const ROW_PARTIES: usize = 2;
 /// The calls that were refused since one rang or was answered.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Refusals {
-    /// The oldest first, each with a phone's callee or a carrier's caller.
+    /// The refusals, oldest first, each with the callee of a phone's call or the caller of a
+    /// carrier's.
     row: VecDeque<(Timestamp, Id)>,
     failure: Option<u16>,
     works: bool,
@@ -54,7 +55,7 @@ impl Refusals {
         }
     }
 
-    /// Takes over what a former host knew, unless this one has an outcome of its own.
+    /// Adopts the state from the server's former host, unless this host already has an outcome.
     pub(super) fn merge(&mut self, former: Self) {
         if self.outcome() == Outcome::Unknown && former.row.len() <= ROW {
             *self = former;

@@ -11,8 +11,8 @@ use super::ids::Id;
 
 /// The maximum number of refused phones that are remembered, in each of two tables.
 const MAX_REFUSED: usize = 1_024;
-/// This many refusals without a success are a failure. With 5xx they may be of any phone; otherwise
-/// they must be of as many phones.
+/// This many refusals without a success are a failure. Refusals with 5xx may all be for one phone;
+/// others must be for different phones.
 const REFUSALS: u32 = 3;
 const PHONES: usize = 3;
 
@@ -23,7 +23,7 @@ type Registrant = (Id, IpAddr);
 pub(super) struct Registrations {
     /// The phones that were refused since the last success, with the refusals that count.
     refused: BTreeMap<Registrant, u32>,
-    /// Of those refusals, the ones with 5xx.
+    /// The number of refusals in `refused` that had a 5xx status.
     faults: u32,
     /// Phones that were refused before another one succeeded. They have a problem of their own.
     apart: BTreeSet<Registrant>,
@@ -79,7 +79,7 @@ impl Registrations {
         }
     }
 
-    /// Takes over what a former host knew, unless this one has an outcome of its own.
+    /// Adopts the state from the server's former host, unless this host already has an outcome.
     pub(super) fn merge(&mut self, former: Self) {
         let fits = former.refused.len().max(former.apart.len()) <= MAX_REFUSED;
         if fits && self.outcome() == Outcome::Unknown {

@@ -13,7 +13,7 @@ use super::wait::APART;
 
 /// The maximum number of addresses that wait for a response. Further ones are not followed.
 const MAX_IGNORED: usize = 1_024;
-/// This many unanswered requests are a failure, if they span the time that follows.
+/// This many unanswered requests are a failure, if they span the time in the next constant.
 const REQUESTS: u8 = 3;
 const SPAN: Duration = Duration::from_secs(3);
 /// How soon a request must follow another to count with it. A phone repeats one for 32 seconds.

@@ -42,8 +42,8 @@ pub(super) enum Run {
 }
 
 impl System {
-    /// Awaits the phones that the system had at this time. Those that have registered since `next`,
-    /// the beginning of the next run, are back.
+    /// Marks as awaited the phones that the system had at `at`. Phones that have registered since
+    /// `next`, the beginning of the next run, count as back.
     pub(super) fn end_run(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let phones = match self.run {
             Run::Ended { phones } => phones,
@@ -65,7 +65,7 @@ impl System {
         true
     }
 
-    /// The connections of earlier runs whose peers have not noticed that yet.
+    /// The connections of earlier runs whose peers have not yet noticed that they are dead.
     pub(super) fn dead_connections(&self, address: IpAddr) -> impl Iterator<Item = Connection> {
         let began = if let Run::Began { at, .. } = self.run { at } else { Timestamp::ZERO };
         self.connections.dead(address, began)

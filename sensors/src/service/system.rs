@@ -23,7 +23,7 @@ use super::runs::Run;
 use super::completeness::Completeness;
 use super::trunks::Trunks;
 
-/// The maximum number of phones, and the most legs of calls, of one address.
+/// The maximum numbers of phones and of call legs at one address.
 const MAX_PHONES: usize = 16_384;
 const MAX_LEGS: usize = 16_384;
 /// How long after a move the system's requests may stay unanswered through no fault of a peer.
@@ -33,7 +33,8 @@ const BEFORE_ARRIVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct System {
-    /// The server that has the address; `None`: it is a named system's.
+    /// The server that has the address; `None` for a telephone system that is configured by its
+    /// address.
     pub(super) owner: Option<ServerId>,
     #[serde(rename = "sight")]
     pub(super) completeness: Completeness,
@@ -53,7 +54,7 @@ pub(super) struct System {
     pub(super) offices: Offices,
     /// The system has sent nothing since it stopped or restarted.
     pub(super) is_stopped: bool,
-    /// From when on the silence of its peers counts.
+    /// The time from which unanswered requests count against the system's peers.
     pub(super) settled_at: Timestamp,
     /// When the system's phones were last examined.
     pub(super) judged_at: Timestamp,
@@ -61,7 +62,7 @@ pub(super) struct System {
     pub(super) counted: Counted,
     #[serde(skip)]
     pub(super) incoming: Incoming,
-    /// The calls that the end of its last run has cut.
+    /// The number of calls that were cut off when the system last stopped.
     #[serde(skip)]
     pub(super) calls_cut: Option<u32>,
 }
@@ -134,7 +135,7 @@ impl System {
         }
     }
 
-    /// Returns false if there is no room for the phone.
+    /// Applies a registration. Returns false if the phone is lost because `has_room` is false.
     fn register(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
         let Registration { record, granted, contacts } = registration;
         let fits = granted.is_none_or(|grant| self.grant(record, grant, has_room, now));
@@ -221,7 +222,7 @@ impl System {
         self.is_stopped = true;
     }
 
-    /// Takes over what its former host knew, with no more than `room` further phones and legs.
+    /// Merges the state from the server's former host, adding at most `room` phones and call legs.
     pub(super) fn merge(&mut self, former: Self, room: usize, now: Timestamp) {
         let before = self.len();
         let is_same_run = !matches!(former.run, Run::Ended { .. });

@@ -1,4 +1,5 @@
-//! The host's half: keeps the phones, calls and trunks of all followed systems.
+//! The host's side of following a service: tracks the phones, calls and trunks of all followed
+//! systems.
 
 mod format_1;
 mod transfer;
@@ -32,7 +33,7 @@ const MAX_CONNECTIONS: usize = 65_536;
 const DEPARTED_LAST: Duration = Duration::from_secs(30);
 /// After a longer time without a sensor, the counts are unknown.
 const MAX_GAP: Duration = Duration::from_secs(120);
-/// How often what has expired is removed.
+/// How often expired entries are removed.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 /// Part of the checksum of a saved tracker. Change it with the saved types and with the ids, and
 /// keep a reader for the format of each release.
@@ -43,7 +44,7 @@ const KIND: &[u8] = b"tracker";
 /// A server of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrackedServer {
-    /// What was seen at an address is forgotten when another server gets it.
+    /// The server's id. An address's state is forgotten when another server gets the address.
     pub id: ServerId,
     /// The server's customer. The capacity for phones is shared fairly between customers.
     pub customer: String,
@@ -70,7 +71,7 @@ pub struct Tracker {
     /// How often phones have come from another host.
     #[serde(skip)]
     imports: u64,
-    /// The systems of servers that have just left, each with the time of that.
+    /// The systems of servers that have just left this host, each with the time of departure.
     #[serde(skip)]
     departed: BTreeMap<IpAddr, (Timestamp, System)>,
 }
@@ -149,8 +150,8 @@ impl Tracker {
         self.systems.values().map(|system| system.connections.len()).sum()
     }
 
-    /// Empties the largest system of the customer that holds most, if that is more than the
-    /// customer of the system at this address would hold. Returns the number of freed slots.
+    /// Empties the largest system of the customer with the most entries, if that customer has more
+    /// than the owner of this address would have. Returns the number of freed slots.
     fn free_slots_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
         let customer_of = |system: &System| system.owner.and_then(|id| self.customers.get(&id));
         let mut shares = BTreeMap::<Option<&String>, usize>::new();
@@ -230,7 +231,8 @@ impl Tracker {
         self.started_from(addresses, began, None);
     }
 
-    /// Like [`Tracker::started`], for a run that may have begun with the data of an earlier time.
+    /// Records when the system's present run began. `data_at` is the time of its data, if the run
+    /// began from an earlier state.
     pub fn started_from(&mut self, addresses: &[IpAddr], began: Timestamp, data_at: Option<Timestamp>) {
         for address in addresses {
             let Some(system) = self.systems.get_mut(address) else { continue };
@@ -298,8 +300,9 @@ impl Tracker {
         self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).collect()
     }
 
-    /// The registered phones of all systems, unless no phone has come from another host since the
-    /// call that set `known`. Sensors see the others themselves.
+    /// The registered phones of all systems. The list is empty unless phones were imported from
+    /// another host since the call that set `known`, because sensors see all other registrations
+    /// themselves.
     pub fn registered(&self, known: &mut Option<u64>, now: Timestamp) -> Vec<Registered> {
         if known.replace(self.imports) == Some(self.imports) {
             return Vec::new();

@@ -34,7 +34,7 @@ struct Held {
     /// The last status and the first time of refusals that may still be followed by success.
     refusal: Option<(u16, Timestamp)>,
     asked_at: Timestamp,
-    /// The length and the end of its last registration.
+    /// The length and the end of the trunk's last registration.
     lasts: Duration,
     until: Timestamp,
 }
@@ -126,7 +126,8 @@ impl Trunks {
         }
     }
 
-    /// Decides the attempts whose time is up. Call it only when all facts up to `now` are in.
+    /// Evaluates the attempts that have timed out. Call it only when all facts up to `now` have
+    /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             match (held.waits_since, held.refusal) {
@@ -152,8 +153,8 @@ impl Trunks {
         }
     }
 
-    /// The attempts of the former run get no response. The start is noticed late, so an attempt
-    /// just before may be of the new run.
+    /// Handles a restart, after which the attempts of the former run get no response. The start is
+    /// noticed late, so an attempt just before it may belong to the new run.
     pub(super) fn restarted(&mut self, now: Timestamp) {
         for held in self.held.values_mut().filter(|held| GRACE < now.since(held.asked_at)) {
             held.waits_since = None;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// How long after the first request a peer is silent.
+/// A peer counts as silent this long after the first unanswered request.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
 /// A request that follows sooner may be the same packet, reported by a second sensor.
 pub(super) const APART: Duration = Duration::from_secs(1);
@@ -15,7 +15,7 @@ const RESPONSE_TAKES: Duration = Duration::from_secs(2);
 /// The requests since the peer's last response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Wait {
-    /// When the first and the second were sent.
+    /// When the first and the second unanswered request were sent.
     open: Option<(Timestamp, Option<Timestamp>)>,
     asked_at: Timestamp,
     silent_since: Option<Timestamp>,
@@ -30,7 +30,8 @@ impl Wait {
         self.asked_at = now;
     }
 
-    /// Call it only when all facts up to `now` are in.
+    /// Marks the peer as silent if its requests have timed out. Call it only when all facts up to
+    /// `now` have arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
         if let Some((first, Some(second))) = self.open
             && first.after(SILENT_AFTER).max(second.after(RESPONSE_TAKES)) <= now

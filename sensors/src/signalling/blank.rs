@@ -13,9 +13,9 @@ const TEXTS: [&str; 3] = ["subject", "s", "user-to-user"];
 /// Parameters of URIs with digits after a number (RFC 3966), push tokens (RFC 8599) or passwords.
 const PRIVATE: [&str; 10] =
     ["postd", "pn-prid", "pn-param", "pn-tok", "pn-token", "password", "passwd", "pwd", "secret", "token"];
-/// What stands before the user of a URI.
+/// The prefixes that precede the user part of a URI.
 const SCHEMES: [&str; 3] = ["sip:", "sips:", "://"];
-/// Lines of SDP whose rest is a key.
+/// The prefixes of SDP lines that contain a key.
 const KEYS: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
 
 /// Blanks a message. Of a body only SDP is kept, and only if the message's method can carry it.
@@ -80,7 +80,7 @@ fn blank_user(uri: &mut [u8]) -> Option<()> {
     let user = rest.get_mut(..at)?;
     let start = user.iter().position(|byte| *byte == b':' || (*byte == b',' && !is_url))?;
     let secret = user.get_mut(start + 1..)?;
-    // Otherwise the colon begins a port, and the `@` lies in a parameter or a path.
+    // Otherwise the colon begins a port, and the `@` is in a parameter or a path.
     let port_ends_with = secret.iter().find(|byte| !byte.is_ascii_digit());
     port_ends_with.is_none_or(|byte| !b";?/".contains(byte)).then(|| blank(secret))
 }

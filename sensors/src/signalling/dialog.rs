@@ -7,7 +7,7 @@ use sip::{Message, StartLine};
 
 use super::{Hop, number_in};
 
-/// A longer request would not fit into one packet.
+/// The maximum size of a generated request. A longer one would not fit into one packet.
 const MAX_BYTES: usize = 1_200;
 /// How far above the INVITE's CSeq a generated request is numbered. No real request of the call has
 /// had such a number.
@@ -48,7 +48,8 @@ impl Dialog {
             StartLine::Response { status: 200..300, .. } if !hop.is_sent => {
                 let recorded = Vec::from_iter(values(message, &["record-route"])).join(",");
                 let entries = recorded.split_inclusive('>').map(|entry| entry.trim_matches([',', ' ']));
-                // A system that is a proxy has recorded itself, and what lies behind it.
+                // If the system is a proxy, the Record-Route lists the system itself and the hops
+                // behind it.
                 let is_own = |entry: &str| entry.contains(&hop.system.ip().to_string());
                 let mut routes =
                     Vec::from_iter(entries.take_while(|entry| !is_own(entry)).map(str::to_owned));
@@ -74,7 +75,7 @@ impl Dialog {
     }
 }
 
-/// A value as one line.
+/// Joins a header value into one line.
 fn line(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes.get(..MAX_BYTES).unwrap_or(bytes)).replace(char::is_control, " ")
 }

@@ -1,4 +1,4 @@
-//! Reads where a session description (RFC 8866) wants its audio.
+//! Reads the audio address and codecs from a session description (RFC 8866).
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -30,13 +30,14 @@ pub struct Media {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Codec {
     pub payload_type: u8,
-    /// Such as `opus`.
+    /// The encoding name, such as `opus`.
     pub name: String,
     /// The RTP clock rate in Hz.
     pub clock_rate: u32,
 }
 
-/// `None` if the body describes no media. It may have other parts around the description.
+/// Parses a body, which may have other parts around the SDP. Returns `None` if it describes no
+/// media.
 pub(super) fn read(body: &[u8]) -> Option<Media> {
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     let mut media = Media { address, is_two_way: true, is_encrypted: false, codecs: Vec::new() };

@@ -11,10 +11,10 @@ use crate::keyed::Key;
 use crate::packet::{self, Packet};
 use crate::streams::{StreamItem, Streams};
 
-/// A datagram, or a message of a connection. Its receiver stands as the system.
+/// A datagram, or a message of a connection. In the [`Hop`], the receiver is given as the system.
 pub type Tapped<'a> = (Hop, &'a [u8]);
 
-/// Puts fragments and segments together.
+/// Reassembles IP fragments and TCP streams.
 pub struct Tap {
     fragments: Fragments,
     streams: Streams,
@@ -28,7 +28,7 @@ impl Default for Tap {
 }
 
 impl Tap {
-    /// Passes on what a frame completes.
+    /// Calls `take` for each datagram or message that this frame completes.
     pub fn frame(&mut self, frame: &Frame<'_>, take: &mut dyn FnMut(Tapped<'_>)) {
         self.packet(packet::decode(frame).0, frame.at, take);
     }

@@ -38,7 +38,7 @@ pub(super) enum Framed {
     ClientHello,
     /// The client requests SIP over WebSocket.
     UpgradeAsked,
-    /// The server refuses it.
+    /// The server refuses the WebSocket upgrade with this status.
     UpgradeRefused(u16),
 }
 

@@ -7,7 +7,7 @@ use super::framer::Framer;
 
 /// Maximum number of segments that wait for a missing one.
 const MAX_EARLY: usize = 32;
-/// Maximum number of their bytes, a full window without scaling.
+/// Maximum total size of the waiting segments: a full TCP window without scaling.
 const MAX_EARLY_BYTES: usize = 65_535;
 /// Sequence numbers that differ by more belong to another connection, since no window here is
 /// larger.
@@ -16,13 +16,13 @@ pub(super) const MAX_DISTANCE: u32 = 1 << 20;
 /// The sequence numbers of one direction, and its early segments.
 #[derive(Default)]
 pub(super) struct Order {
-    /// Number of the next byte; unknown before the first segment.
+    /// Sequence number of the next byte; unknown before the first segment.
     next: Option<u32>,
-    /// Number of the first captured byte.
+    /// Sequence number of the first captured byte.
     first: Option<u32>,
     early: Vec<(u32, Vec<u8>)>,
     early_bytes: usize,
-    /// Number after the last byte of the stream.
+    /// Sequence number after the last byte of the stream.
     end: Option<u32>,
 }
 
@@ -88,7 +88,7 @@ impl Order {
         })
     }
 
-    /// Forgets the numbers and the early segments.
+    /// Forgets the sequence numbers and the early segments.
     pub(super) fn forget(&mut self) {
         *self = Self::default();
     }

@@ -1,4 +1,4 @@
-//! The acceptance cases: what must be right before anything else.
+//! The acceptance tests: the most basic requirements on detection.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;

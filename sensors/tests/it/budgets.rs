@@ -1,4 +1,4 @@
-//! Whatever a guesser chooses, and even if it becomes a known source, its budget ends.
+//! Every guesser eventually uses up its budget of wrong passwords, even as a known source.
 
 use std::net::SocketAddrV4;
 use std::time::Duration;

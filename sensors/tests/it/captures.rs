@@ -83,8 +83,8 @@ fn disagreements(row: &Row, verdicts: &[&Verdict]) -> impl Iterator<Item = Strin
     let is_counted =
         |verdict: &&&Verdict| matches!(verdict.observed.rule, Rule::BadRegistrations | Rule::Enumeration);
     let triggered = verdicts.iter().find(is_counted).map(|verdict| (verdict.observed.rule, verdict.packet));
-    // The truth counts a 404 to a REGISTER without credentials as a rejection. Here it is an
-    // enumerated account, and eight are too many.
+    // The ground truth counts a 404 to a REGISTER without credentials as a rejection. The engine
+    // counts it as an enumerated account, with a limit of eight.
     let is_late = match (triggered, row.tenth_rejection) {
         (Some((Rule::Enumeration, packet)), Some(tenth)) => tenth < packet,
         (triggered, tenth) => triggered.map(|(_, packet)| packet) != tenth,

@@ -1,4 +1,4 @@
-//! What an attacker may send first in order to be exempt later.
+//! An attacker cannot make itself exempt by what it sends before its attack.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;

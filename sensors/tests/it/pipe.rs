@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sensors::PcapFile;
 
-/// Only a reader that withholds packets takes a minute.
+/// The timeout is generous: only a reader that withholds packets reaches it.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 #[test]

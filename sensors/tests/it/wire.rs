@@ -14,7 +14,7 @@ use sip::{Challenge, Message};
 pub(crate) const PBX: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 10), 5060);
 pub(crate) const PASSWORD: &str = "right";
 
-/// An engine, a wire and a clock.
+/// A test fixture: an engine with simulated traffic and a simulated clock.
 pub(crate) struct Wire {
     pub(crate) engine: Engine,
     pub(crate) now: Timestamp,
@@ -66,12 +66,10 @@ impl Wire {
         }
     }
 
-    /// Lets time pass.
     pub(crate) fn wait(&mut self, time: Duration) {
         self.now = self.now.after(time);
     }
 
-    /// Sends a datagram.
     pub(crate) fn send(&mut self, from: SocketAddrV4, to: SocketAddrV4, payload: &[u8]) {
         self.frame(&ipv4(from, to, payload));
     }

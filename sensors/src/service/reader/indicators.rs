@@ -165,7 +165,7 @@ impl Reader {
         self.probes.insert((system, id), probe);
     }
 
-    /// A response to a system counts only if it repeats the branch of the system's request.
+    /// Records a response to a system, if it repeats the branch of the system's request.
     pub(super) fn note_reply(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
         let message = transit.message;
         let system = transit.to.ip();

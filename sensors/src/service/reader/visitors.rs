@@ -26,7 +26,7 @@ struct Visitor {
     visited_at: Timestamp,
 }
 
-/// By the addresses of system and client.
+/// The TLS clients, by the addresses of system and client.
 pub(super) struct Visitors(Table<(IpAddr, IpAddr), Visitor>);
 
 impl Visitors {
@@ -34,7 +34,8 @@ impl Visitors {
         Self(Table::new(MAX_VISITORS, key))
     }
 
-    /// Notes a client's data. Returns whether its session lasts, or it returns.
+    /// Records a client's data. Returns whether the client has a long-lived session or keeps
+    /// returning.
     pub(super) fn is_regular(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) -> bool {
         let key = (system, client.ip());
         let session = (client.port(), now);

@@ -94,7 +94,8 @@ fn seconds(time: Duration) -> u32 {
     u32::try_from(time.as_secs()).unwrap_or(u32::MAX)
 }
 
-/// Repeats each phone's last two REGISTERs, which also give its period.
+/// Rebuilds the phones by replaying each one's last two REGISTERs, which also give its refresh
+/// period.
 fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
     let mut phones = Phones::default();
     saved.sort_by_key(|phone| phone.refreshed_at);
@@ -110,7 +111,8 @@ fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
     phones
 }
 
-/// Repeats each trunk's first and last attempt with its present outcome. The account was not saved.
+/// Rebuilds the trunks by replaying each one's first and last attempt with its present outcome. The
+/// account was not saved.
 fn trunks(saved: Vec<SavedTrunk>, heard_at: Timestamp) -> Trunks {
     let mut trunks = Trunks::default();
     for SavedTrunk { id, registrar, state, asked_at, forget_at, .. } in saved {

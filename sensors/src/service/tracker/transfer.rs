@@ -1,4 +1,4 @@
-//! Takes what is known of a server to the host to which it moves.
+//! Transfers a server's tracked state to the host to which it moves.
 
 use std::net::IpAddr;
 
@@ -24,8 +24,8 @@ pub enum Arrival {
 }
 
 impl Tracker {
-    /// The bytes for [`Tracker::import`]; `None` if none of these addresses is followed, or was a
-    /// moment ago.
+    /// The bytes for [`Tracker::import`]; `None` unless one of these addresses is followed, or was
+    /// until a moment ago.
     pub fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
         let known = |address| {
             // In a named network, a late packet makes a named system of the address.

@@ -93,7 +93,7 @@ enum About {
     Source(Address),
 }
 
-/// An administrator does not read more messages about one thing.
+/// The most messages about one incident that an administrator can be expected to read.
 const MAX_MESSAGES: usize = 10;
 
 /// The result of a situation.

@@ -54,8 +54,8 @@ pub(super) const SITUATIONS: [Situation; 4] = [
     },
 ];
 
-/// Plays a return several times. If a single one is not found, or is reported with another user
-/// agent than the first, clears all verdicts.
+/// Replays an unblocked attacker's return several times. Clears all verdicts if any return is not
+/// detected, or is reported with another user agent than the first.
 fn returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
     let mut agents = Vec::new();
     for _time in 0..times {
