@@ -33,7 +33,7 @@ mod verify;
 use std::path::{Path, PathBuf};
 
 pub use build::{ChapterPlan, build};
-pub use damage::{ChapterDamage, damage, is_noted_erased, note_again, says_erased, unseal};
+pub use damage::{ChapterDamage, damage, is_noted_erased, rebuild_sidecar, is_erased_in_sidecar, unseal};
 pub use erase::erase;
 pub use error::ChapterError;
 pub use install::{await_files, begin_staging, install, is_awaited, unstage};

@@ -457,10 +457,10 @@ fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
     }
 }
 
-fn gap_of_backups(shown: Hosting<'_>, own: &BackedUp<'_>) -> Option<GapKind> {
-    match own.state {
-        BackupState::Fresh => (!own.is_outside).then_some(GapKind::BackupInside),
-        BackupState::None | BackupState::Late if has_backup_schedule(shown, own.server) => {
+fn gap_of_backups(shown: Hosting<'_>, backed_up: &BackedUp<'_>) -> Option<GapKind> {
+    match backed_up.state {
+        BackupState::Fresh => (!backed_up.is_outside).then_some(GapKind::BackupInside),
+        BackupState::None | BackupState::Late if has_backup_schedule(shown, backed_up.server) => {
             Some(GapKind::NoFreshBackup)
         }
         BackupState::None | BackupState::Late => Some(GapKind::NotBackedUp),

@@ -290,7 +290,7 @@ impl Drive {
 
     /// Reads the log without opening it. The host itself must find unreadable data.
     fn view<T>(&self, look: impl Fn(&LogView<MemoryDisk>) -> T) -> Result<T, RecoverError> {
-        self.disk.looked_through(|| LogView::open(&self.disk, &self.data).map(|view| look(&view)))
+        self.disk.without_defects(|| LogView::open(&self.disk, &self.data).map(|view| look(&view)))
     }
 
     fn is_new(&self) -> bool {

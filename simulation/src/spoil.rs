@@ -122,7 +122,7 @@ impl Spoil {
 /// All completed files below a directory, without spare files and the current one.
 fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
     let mut found: Vec<Found> = Vec::new();
-    disk.look_at_images(|path, bytes| {
+    disk.for_each_image(|path, bytes| {
         let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
         let is_known =
             path.starts_with(directory) && ["wal", "zst", "state", "past", ""].contains(&extension);

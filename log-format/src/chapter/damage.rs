@@ -43,7 +43,7 @@ pub fn damage<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Option<Chap
 
 /// Rewrites the checksums of a chapter's files if only the checksums were lost: every file is
 /// present and matches the seal. Returns whether it has rewritten them.
-pub fn note_again<D: Disk>(
+pub fn rebuild_sidecar<D: Disk>(
     disk: &D,
     data: &Path,
     seal: &Seal,
@@ -83,6 +83,6 @@ pub fn is_noted_erased<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -
 
 /// Whether another host has erased a part of its chapter, according to its file
 /// [`FILES`](super::FILES).
-pub fn says_erased(note: &[u8], part: Part) -> bool {
+pub fn is_erased_in_sidecar(note: &[u8], part: Part) -> bool {
     Sidecar::of(note).is_some_and(|sidecar| part.is_erasable() && sidecar.is_erased(part))
 }

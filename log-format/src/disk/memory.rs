@@ -233,7 +233,7 @@ impl MemoryDisk {
     /// Passes every byte on the disk to `look`: each file under each of its names, as readers see
     /// it, and as a power cut would leave it where that differs. Names that are only visible or
     /// only durable count too.
-    pub fn look_at_images(&self, mut look: impl FnMut(&Path, &[u8])) {
+    pub fn for_each_image(&self, mut look: impl FnMut(&Path, &[u8])) {
         let state = self.state();
         let names: BTreeSet<(&PathBuf, &u64)> = state.names.iter().chain(&state.durable_names).collect();
         for (path, inode) in names {

@@ -87,12 +87,12 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
                 assert_eq!(damage, Some(vec![part]), "{name}, byte {at}");
                 // A flipped bit in a compressed file may have no effect, so that the file still
                 // matches its seal.
-                if !chapter::note_again(&disk, data(), &seal, None).unwrap() {
+                if !chapter::rebuild_sidecar(&disk, data(), &seal, None).unwrap() {
                     stage(&disk, &sound, part);
                 }
             } else if name == chapter::FILES {
                 assert_eq!(damage, Some(Part::ALL.to_vec()), "{name}, byte {at}");
-                assert!(chapter::note_again(&disk, data(), &seal, None).unwrap(), "{name}, byte {at}");
+                assert!(chapter::rebuild_sidecar(&disk, data(), &seal, None).unwrap(), "{name}, byte {at}");
             } else {
                 assert_eq!(damage, None, "{name}, byte {at}");
             }

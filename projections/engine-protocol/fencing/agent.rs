@@ -69,7 +69,7 @@ pub enum Frame {
     /// An IP packet that the bridge forwards back to the port, through the host's firewall.
     Loop,
     /// A signed broadcast about the servers of a host.
-    NoticeKind(NoticeKind, HostId, Vec<(ServerId, Epoch)>),
+    Notice(NoticeKind, HostId, Vec<(ServerId, Epoch)>),
     /// A signed broadcast of a host whose gateway does not answer.
     Doubt(HostId),
     /// The signed answer to a `Doubt`.
@@ -235,8 +235,8 @@ impl Agent {
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
-            Frame::NoticeKind(NoticeKind::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
-            Frame::NoticeKind(NoticeKind::Beacon, host, _) => probe.hear_beacon(*host, now),
+            Frame::Notice(NoticeKind::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
+            Frame::Notice(NoticeKind::Beacon, host, _) => probe.hear_beacon(*host, now),
             Frame::Doubt(host) => probe.hear_doubt(*host),
             Frame::Reply { doubters, reaches_gateway } => {
                 if doubters.contains(&self.host) {
@@ -259,12 +259,12 @@ impl Agent {
                 let is_meant = |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
                 self.standby_side.answered(is_meant, AnsweredBy::Server, now);
             }
-            Frame::NoticeKind(NoticeKind::Here, host, servers) => {
+            Frame::Notice(NoticeKind::Here, host, servers) => {
                 let is_named = |server| servers.iter().any(|(named, _)| *named == server);
                 let is_meant = |watched: &WatchedServer| watched.holder == *host && is_named(watched.server);
                 self.standby_side.answered(is_meant, AnsweredBy::Agent, now);
             }
-            Frame::NoticeKind(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
+            Frame::Notice(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
                 let named =
                     |local: &'_ LocalServer| servers.iter().find(|(server, _)| *server == local.server).map(|named| named.1);
                 let is_reached = probe.gateway.is_reached(now);
@@ -275,7 +275,7 @@ impl Agent {
                 };
                 let here = Vec::from_iter(local_servers.filter(is_here).map(|local| (local.server, local.gate.epoch)));
                 if !here.is_empty() {
-                    acts.push(AgentAction::Send(name.to_owned(), Frame::NoticeKind(NoticeKind::Here, self.host, here)));
+                    acts.push(AgentAction::Send(name.to_owned(), Frame::Notice(NoticeKind::Here, self.host, here)));
                 }
             }
         }

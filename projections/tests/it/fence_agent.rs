@@ -106,7 +106,7 @@ impl Pair {
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
                     self.target.hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
                 }
-                AgentAction::Send(_, frame @ Frame::NoticeKind(notice, ..)) if self.chance_percent(link) => {
+                AgentAction::Send(_, frame @ Frame::Notice(notice, ..)) if self.chance_percent(link) => {
                     if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }

@@ -30,19 +30,19 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     let mut chain: Vec<Hash> = Vec::new();
     for (id, host) in hosts {
         let (disk, data) = host.drive.place();
-        let report = disk.looked_through(|| verify::verify(disk, data, &check)).map_err(|error| {
+        let report = disk.without_defects(|| verify::verify(disk, data, &check)).map_err(|error| {
             Violation::new(Checker::Chapters, format!("host {id}'s disk cannot be verified: {error}"))
         })?;
         ensure(report.is_sound(), Checker::Chapters, || format!("host {id}'s disk: {:?}", report.problems))?;
         if let (Some(history), Some(node)) = (host.chapter_worker.history(), host.node()) {
-            let states = disk.looked_through(|| node::state::verify(history, node.applied()));
+            let states = disk.without_defects(|| node::state::verify(history, node.applied()));
             let problems = states.map_or_else(|error| vec![format!("{error:#}")], |states| states.problems);
             ensure(problems.is_empty(), Checker::State, || {
                 format!("host {id}'s saved states: {problems:?}")
             })?;
         }
         let seals = disk
-            .looked_through(|| chapter::seals(disk, data))
+            .without_defects(|| chapter::seals(disk, data))
             .map_err(|error| Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}")))?;
         for (place, seal) in seals.iter().enumerate() {
             let hash = seal.hash();
@@ -74,7 +74,7 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
     for (id, host) in hosts {
         let (disk, data) = host.drive.place();
         let mut found = None;
-        disk.look_at_images(|path, bytes| {
+        disk.for_each_image(|path, bytes| {
             if is_erased_file(path, data, upto) {
                 found.get_or_insert_with(|| format!("{} is still there", path.display()));
             }

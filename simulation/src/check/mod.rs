@@ -341,7 +341,7 @@ fn durable(id: HostId, host: &Host, from: LogIndex, upto: LogIndex) -> Result<Ve
     // The host itself must find damaged data.
     let (disk, _) = host.drive.place();
     let read = || history.iter(from, upto.next()).collect();
-    let entries: Result<Vec<LogEntry>, _> = disk.looked_through(read);
+    let entries: Result<Vec<LogEntry>, _> = disk.without_defects(read);
     entries.map_err(|error| {
         Violation::new(Checker::Log, format!("host {id} applied {upto}, but its disk says: {error}"))
     })

@@ -127,7 +127,7 @@ impl Engine {
 
     /// What the kernel and the guests do with a frame. Returns their answer.
     fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
-        if let Frame::NoticeKind(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
+        if let Frame::Notice(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
             for (server, epoch) in servers.iter().filter(|(server, _)| self.guests.contains_key(server)) {
                 let claimed = self.gates.get_mut(server).filter(|(_, gate)| gate.epoch < *epoch);
                 if let Some((_, gate)) = claimed {
@@ -232,11 +232,11 @@ impl Site {
             Frame::WhoHas(..)
             | Frame::WhoServes(..)
             | Frame::Has(..)
-            | Frame::NoticeKind(..)
+            | Frame::Notice(..)
             | Frame::Doubt(_)
             | Frame::Reply { .. } => {
                 let is_for_agents =
-                    matches!(frame, Frame::NoticeKind(..) | Frame::Doubt(_) | Frame::Reply { .. });
+                    matches!(frame, Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. });
                 let reached = self
                     .engines
                     .iter_mut()

@@ -255,7 +255,7 @@ impl Host {
         let (disk, data) = self.drive.place();
         let is_awaited = |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();
         let last = || chapter::seals(disk, data).unwrap_or_default().into_iter().rfind(is_awaited);
-        disk.looked_through(last).map(|seal| seal.last.index).unwrap_or_default()
+        disk.without_defects(last).map(|seal| seal.last.index).unwrap_or_default()
     }
 
     fn has_files_of_all_chapters(&self) -> bool {
@@ -289,7 +289,7 @@ impl Host {
             let is_unsound = |name| Reader::open(disk, data, name).and_then(Reader::check).is_err();
             (path.starts_with(chapter::directory(data)) && is_kept)
                 || (path.starts_with(data.join("wal")) && name.ends_with(".wal"))
-                || Name::parse(name).is_some_and(|name| disk.looked_through(|| is_unsound(name)))
+                || Name::parse(name).is_some_and(|name| disk.without_defects(|| is_unsound(name)))
         };
         let mut left = disk.spoiled();
         left.retain(|(path, _)| is_looked_at(path));

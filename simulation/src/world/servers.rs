@@ -75,10 +75,8 @@ impl World {
             }
             Request::End(absence) => {
                 let down = self.prng.up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
-                if absence == LeaseAbsence::ShutDown {
-                    if let Some(site) = self.site() {
-                        site.cut_power(host);
-                    }
+                if absence == LeaseAbsence::ShutDown && let Some(site) = self.site() {
+ site.cut_power(host);
                 }
                 self.crash(host, End::Killed, down);
             }

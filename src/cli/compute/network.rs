@@ -244,15 +244,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
-            if span.is_some() || policy.on_move.is_some() {
-                if let Some(network) = &find_network(host, name) { print_following(network); }
+            if (span.is_some() || policy.on_move.is_some()) && let Some(network) = &find_network(host, name) {
+print_following(network);
             }
-            if form.reaches.is_some() {
-                if let Some(network) = &find_network(host, name) { print_reach(network); }
-            }
-            if fence.is_some() {
-                if let Some(network) = &find_network(host, name) { print_fence(network); }
-            }
+            if form.reaches.is_some() && let Some(network) = &find_network(host, name) {
+print_reach(network); }
+            if fence.is_some() && let Some(network) = &find_network(host, name) {
+print_fence(network); }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
             let form = PatchServerNetwork { decoys: Some(state == "on"), ..PatchServerNetwork::default() };

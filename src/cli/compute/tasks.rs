@@ -103,8 +103,8 @@ pub fn run(Arguments { command, servers, limit, list }: &Arguments) -> Result<()
         Some(Command::Wait(TaskArguments { id, host })) => {
             let ended = output::aside(|| wait_until_task_ends(host, id));
             // Print the task as JSON even if it has failed, so that scripts can inspect it.
-            if ended.is_err() && output::is_json() {
-                if let Ok(task) = &get(host, &resource_path("vps-tasks", id)) { show(task); }
+            if ended.is_err() && output::is_json() && let Ok(task) = &get(host, &resource_path("vps-tasks", id)) {
+ show(task);
             }
             show(&ended?);
         }

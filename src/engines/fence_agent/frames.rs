@@ -93,10 +93,10 @@ impl Wire<'_> {
                 entries.chunks(MAX_ENTRIES).map(|some| self.notice(kind, HostId::default(), some)).collect()
             }
             Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
-            Frame::NoticeKind(NoticeKind::Beacon, host, _) => {
+            Frame::Notice(NoticeKind::Beacon, host, _) => {
                 vec![self.notice(NoticeKind::Beacon as u8, *host, &[self.beacon()])]
             }
-            Frame::NoticeKind(kind, host, servers) => {
+            Frame::Notice(kind, host, servers) => {
                 servers.chunks(MAX_ENTRIES).map(|some| self.notice(*kind as u8, *host, some)).collect()
             }
         }
@@ -174,9 +174,9 @@ impl Wire<'_> {
                     .then_some(Frame::Reply { doubters, reaches_gateway: *kind == REPLY_WITH_GATEWAY })
             }
             _ => match *KINDS.get(usize::from(*kind))? {
-                NoticeKind::Beacon => is_of_network.then(|| Frame::NoticeKind(NoticeKind::Beacon, host, Vec::new())),
+                NoticeKind::Beacon => is_of_network.then(|| Frame::Notice(NoticeKind::Beacon, host, Vec::new())),
                 notice @ (NoticeKind::Ask | NoticeKind::Here | NoticeKind::Claim | NoticeKind::Replaced) => {
-                    Some(Frame::NoticeKind(notice, host, servers))
+                    Some(Frame::Notice(notice, host, servers))
                 }
             },
         }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     fn claim(servers: u8) -> Frame {
-        Frame::NoticeKind(
+        Frame::Notice(
             NoticeKind::Claim,
             HostId::new(1),
             (0..servers).map(|id| (ServerId::new([id; 16]), Epoch::new(7))).collect(),
@@ -224,7 +224,7 @@ mod tests {
     fn a_notice_counts_only_with_the_clusters_key_and_a_beacon_only_in_its_network() {
         let lan = network("lan");
         let other = network("other");
-        let beacon = Frame::NoticeKind(NoticeKind::Beacon, HostId::new(2), vec![]);
+        let beacon = Frame::Notice(NoticeKind::Beacon, HostId::new(2), vec![]);
         let heard =
             |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0);
         let doubt = Frame::Doubt(HostId::new(2));

@@ -204,8 +204,8 @@ impl<R: Read + Seek> Read for Joined<'_, R> {
         let Some((offset, left)) = self.1.last_mut() else { return Ok(0) };
         let (part, _) = buffer.split_at_mut((*left).min(buffer.len() as u64) as usize);
         self.0.seek(SeekFrom::Start(*offset)).and_then(|_| self.0.read_exact(part))?;
-        *offset = *offset + part.len() as u64;
-        *left = *left - part.len() as u64;
+        *offset += part.len() as u64;
+        *left -= part.len() as u64;
         Ok(part.len())
     }
 }

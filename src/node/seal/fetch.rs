@@ -148,7 +148,7 @@ pub fn part<D: Disk>(
 /// without it. A lost file must not pass for an erased one.
 fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part: Part) -> bool {
     part.is_erasable()
-        && repair_source.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::says_erased(&note.data, part))
+        && repair_source.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::is_erased_in_sidecar(&note.data, part))
 }
 
 /// A part of a chapter's file for another host. The name comes from there: only the names of a

@@ -147,7 +147,7 @@ fn mend_all<D: Disk>(
         if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
             && let Some(damage) = chapter::damage(disk, data, seal)?
         {
-            let is_noted = is_of_note(&damage.why) && chapter::note_again(disk, data, seal, before)?;
+            let is_noted = is_of_note(&damage.why) && chapter::rebuild_sidecar(disk, data, seal, before)?;
             mended.has_changed |= is_noted;
             if !is_noted { damaged.push((seal, before, damage)); }
         }
@@ -226,7 +226,7 @@ impl<D: Disk> Repair<'_, D> {
     fn mend(&mut self, damaged: &Damaged, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
         let chapter = damaged.chapter;
         if let Some(seal) = damaged.seal.as_ref() && is_of_note(&damaged.why)
-            && chapter::note_again(self.disk, self.data, seal, self.before.as_ref())?
+            && chapter::rebuild_sidecar(self.disk, self.data, seal, self.before.as_ref())?
         {
             tracing::warn!(%chapter, "the chapter's checksums are noted again; nothing was lost");
             return Ok(());

@@ -100,8 +100,8 @@ fn customers_displace_neither_the_provider_nor_a_quieter_customer() {
     let mut now = Instant::now();
     let mut opened = 0;
     let mut open = |customers: &[String]| {
-        opened = opened + 1;
-        now = now + Duration::from_millis(1);
+        opened += 1;
+        now += Duration::from_millis(1);
         sessions.open(session(opened, now), customers, now);
         id(opened)
     };

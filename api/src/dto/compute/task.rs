@@ -101,7 +101,7 @@ impl<'a> ComputeView<'a> {
             fenced: fenced_clients(task),
             pause_ms: task.arrival().filter(|millis| *millis != 0),
             answers_sip: task.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: if self.compute.knows_phones_way() { answers_unknown_sources(task) } else { None },
+            answers_strangers: if self.compute.all_hosts_know_phone_route() { answers_unknown_sources(task) } else { None },
             check: self.point_made_by(task).and_then(|point| self.restore_test_result(point)),
             mac_held_by: task.mac_held_by.clone(),
             problem: failure.map(server_problem),

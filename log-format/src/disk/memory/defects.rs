@@ -108,7 +108,7 @@ impl MemoryDisk {
     }
 
     /// Runs `look` without bad sectors and injected errors, to inspect the disk from outside.
-    pub fn looked_through<T>(&self, look: impl FnOnce() -> T) -> T {
+    pub fn without_defects<T>(&self, look: impl FnOnce() -> T) -> T {
         let hide = |state: &mut State, faults| {
             state.defects.are_hidden = !state.defects.are_hidden;
             std::mem::replace(&mut state.faults, faults)

@@ -165,7 +165,7 @@ impl Probe {
         if self.network.is_unshared {
             return Vec::new();
         }
-        let mut frames = vec![Frame::NoticeKind(NoticeKind::Beacon, host, Vec::new())];
+        let mut frames = vec![Frame::Notice(NoticeKind::Beacon, host, Vec::new())];
         if self.is_in_doubt(now) {
             frames.push(Frame::Doubt(host));
         }

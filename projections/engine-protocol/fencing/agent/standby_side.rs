@@ -279,7 +279,7 @@ impl StandbySide {
                 .push((server_id, notice.1));
         }
         let frame =
-            |((network, notice, host), servers)| AgentAction::Send(network, Frame::NoticeKind(notice, host, servers));
+            |((network, notice, host), servers)| AgentAction::Send(network, Frame::Notice(notice, host, servers));
         acts.extend(notices.into_iter().map(frame));
         is_dense
     }

@@ -144,7 +144,7 @@ impl<'a> Rules<'a> {
     /// The events that mark volumes and snapshots for removal. It skips a removed host's disks.
     pub(super) fn mark_for_removal(&self, task: Option<TaskId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
         leftovers.retain(|leftover| {
-            self.model.host_is_active(leftover.place.host).is_some() || self.compute.lies_in_image(leftover)
+            self.model.host_is_active(leftover.place.host).is_some() || self.compute.is_in_shared_image(leftover)
         });
         leftovers.sort();
         leftovers.dedup();

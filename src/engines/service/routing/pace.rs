@@ -58,7 +58,7 @@ mod tests {
                 pace.start(now);
                 pace.end(now, has_succeeded);
                 count += 1;
-                left = left - usize::from(has_succeeded);
+                left -= usize::from(has_succeeded);
             }
             now += Duration::from_millis(50);
         }

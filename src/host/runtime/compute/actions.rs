@@ -109,7 +109,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
 /// server was reached.
 fn within_level(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
-        && !engines.host.views().compute.knows_phones_way()
+        && !engines.host.views().compute.all_hosts_know_phone_route()
     {
         *result = Ok(Output::TestBooted(true));
     }

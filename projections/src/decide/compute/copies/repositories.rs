@@ -100,7 +100,7 @@ impl Compute {
 
     /// Whether a task is tidying a repository for which a restore is waiting. A repository's first
     /// tidying does not count, because it lists the backups.
-    pub(in crate::decide::compute) fn holds_up_restore(&self, task: &Task) -> bool {
+    pub(in crate::decide::compute) fn is_blocking_restore(&self, task: &Task) -> bool {
         let TaskKind::Tidy(name) = &task.work else { return false };
         let restores = |other: &Task| {
             other.repository == task.repository

@@ -259,7 +259,7 @@ impl Compute {
         Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
-            self.could_take_over(server, (*point).into()) && self.could_ask(server, point.place.host)
+            self.could_take_over(server, (*point).into()) && self.could_probe_server(server, point.place.host)
         });
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(server, point.place.host));
@@ -320,7 +320,7 @@ impl Compute {
         let Failure { outage, since, booked, .. } = failure;
         let mut all = Vec::from_iter(self.sharing_hosts(server).filter(|recovery| self.could_take_over(server, *recovery)));
         all.retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
-        all.retain(|recovery| self.could_ask(server, recovery.host));
+        all.retain(|recovery| self.could_probe_server(server, recovery.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
         all.retain(|recovery| !self.would_be_cut_off(server, recovery.host));
         all.last().ok_or(FailoverHold::AddressStays)?;

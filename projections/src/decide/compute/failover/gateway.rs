@@ -216,7 +216,7 @@ impl Compute {
 
     /// Whether a standby could detect that a server is silent, and claim it. That requires the
     /// gateway to answer.
-    pub(super) fn could_ask(&self, server: &Server, standby: HostId) -> bool {
+    pub(super) fn could_probe_server(&self, server: &Server, standby: HostId) -> bool {
         let fence = if self.needs_claims(server) { self.fence_of(server.id) } else { None };
         fence.is_none_or(|fence| {
             self.fault_since(standby, &HostFault::Uplink(fence.network.clone())).is_none()

@@ -1,4 +1,4 @@
-//! A reinstalled machine takes the place of the host that it was, and old volumes make way.
+//! Lets a reinstalled machine replace the host that it used to be, and sets its old volumes aside.
 
 use std::net::IpAddr;
 
@@ -27,7 +27,7 @@ impl Compute {
             && self.host(place.host).is_none_or(|known| known.capabilities.pools.is_empty())
     }
 
-    /// Why another machine cannot take the place of a silent host now.
+    /// Why a silent host cannot be replaced by another machine now.
     pub(in crate::decide) fn why_cannot_replace(&self, host: HostId) -> Option<String> {
         if let Some(server) = self.servers_at(host).find(|server| self.is_answering(server.id)) {
             return Some(format!("its server {} still answers on the network", server.profile.name));
@@ -38,8 +38,8 @@ impl Compute {
         Some(format!("its task {:.8} has yet to end; try again in a minute", task.id.to_string()))
     }
 
-    /// Gives the new host what the former one had. What lies in a shared pool stays with the former
-    /// host, and is passed on as after any removal.
+    /// Transfers the former host's state to the new host. Data in a shared pool stays with the
+    /// former host, and is passed on as after any removal.
     pub(in crate::decide::compute) fn apply_host_replaced(&mut self, event: &HostReplaced, at: Timestamp) {
         let &HostReplaced { former, host } = event;
         let had = self.host(former).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
@@ -60,7 +60,7 @@ impl Compute {
                 follow(place);
             }
             if follow(&mut server.place) {
-                server.generation = server.generation + 1;
+                server.generation += 1;
                 server.is_reconciled = false;
                 server.condition = (Condition::Stopped(None), at);
                 server.waived_at = None;
@@ -87,7 +87,7 @@ impl Compute {
                 follow_id(target);
             }
         }
-        // The new system wipes no volume that it has not stopped and taken a snapshot of.
+        // The reinstalled host must stop and snapshot a volume before it wipes it.
         let followed = |(mut leftover, task): (Leftover, _)| {
             if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
                 let point = u128::from_be_bytes(leftover.server.get()) ^ u128::from(at.nanos());
@@ -118,7 +118,7 @@ impl Compute {
         self.follow_defaults();
     }
 
-    /// Forwards at the address of a removed host go to the host that has that address now.
+    /// Moves the forwards at a removed host's address to the host that has that address now.
     pub(in crate::decide::compute) fn follow_addresses_of(&mut self, host: HostId, addresses: &[IpAddr]) {
         let is_there = |forwards: &Forwards| forwards.host.is_some() && addresses.contains(&forwards.outside.address);
         self.change_forwards(is_there, |forwards| forwards.host = Some(host));
@@ -134,7 +134,7 @@ impl Compute {
         let renumber = |forwards: &mut Forwards| forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address);
         for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
             if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
-                server.generation = server.generation + 1;
+                server.generation += 1;
                 server.is_reconciled = false;
                 server.is_outdated = true;
             }
@@ -152,7 +152,7 @@ const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
 }
 
 impl Rules<'_> {
-    /// Makes data left behind of a volume whose server lives on another host.
+    /// Marks a stale volume, whose server runs on another host, as data left behind.
     pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: ServerId) -> Decided {
         self.require_adopted_pool(place)?;
         let server = self.compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;

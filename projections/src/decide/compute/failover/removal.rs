@@ -86,7 +86,7 @@ impl Compute {
             added.places.retain(|place| place.host != host);
         }
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
-        let gone = self.leftovers.keys().filter(|leftover| leftover.place.host == host && !self.lies_in_image(leftover));
+        let gone = self.leftovers.keys().filter(|leftover| leftover.place.host == host && !self.is_in_shared_image(leftover));
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }

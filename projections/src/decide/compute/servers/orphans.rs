@@ -122,7 +122,7 @@ impl Compute {
     }
 
     /// Whether a leftover is still to be removed after the removal of its host.
-    pub(in crate::decide::compute) fn lies_in_image(&self, leftover: &Leftover) -> bool {
+    pub(in crate::decide::compute) fn is_in_shared_image(&self, leftover: &Leftover) -> bool {
         self.is_shared(&leftover.place) && !matches!(leftover.remains, LeftoverKind::Attachment(_))
     }
 }

@@ -265,7 +265,7 @@ impl Rules<'_> {
         let is_broken = occasion == TestCallOccasion::Update && !call.works();
         if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
             let detail = format!("its test call worked before the command, and now {call}");
-            events.extend(self.give_update_up(update, Problem::new(ProblemCode::EngineFailed, detail)));
+            events.extend(self.abandon_update(update, Problem::new(ProblemCode::EngineFailed, detail)));
         }
         Some(events)
     }

@@ -28,7 +28,7 @@ impl Compute {
     pub(crate) fn evolve(&mut self, event: &Event, command: CommandId, at: Timestamp) {
         self.choices.follow(event);
         if let Event::Compute(event) = event {
-            // Entering a server must not make every host plan its actions again.
+            // A user's access to a guest must not make every host plan its actions again.
             self.revision +=
                 u64::from(!matches!(**event, ComputeEvent::ServerEntered(_) | ComputeEvent::CallsRead(_)));
             self.follow_outages(event, at);
@@ -80,7 +80,7 @@ impl Compute {
                 }
             }
         } else if let Event::Account(event) = event {
-            // A suspension unplugs servers.
+            // A suspension disconnects servers from the network.
             let is_news =
                 matches!(**event, AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_));
             self.revision += u64::from(is_news);
@@ -409,8 +409,9 @@ impl Compute {
         });
     }
 
-    /// Running containers get the new name servers at once. Machines are marked too, since
-    /// a host changes its NAT only when it starts or reconfigures a server.
+    /// Applies a network's name servers and NAT. Running containers get the new name servers
+    /// immediately. VMs are marked as changed too, since a host updates its NAT only when it starts
+    /// or reconfigures a server.
     fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
         self.services.insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |server: &&Server| {
@@ -554,7 +555,7 @@ impl Compute {
     ) {
         if let Some(server) = self.servers.get_mut(&id) {
             change(server);
-            server.generation = server.generation + 1;
+            server.generation += 1;
             server.is_reconciled = false;
         }
     }
@@ -567,13 +568,13 @@ impl Compute {
         server.is_mac_live &= server.is_outdated && !matches!(condition, Condition::Stopped(_));
         server.is_outdated &= matches!(condition, Condition::Failed(_));
         server.is_reconciled = true;
-        // A machine keeps its addresses until its next start.
+        // A VM keeps its addresses until its next start.
         let is_applied = matches!(condition, Condition::Running(_)) && server.profile.engine == EngineKind::Lxc;
         if is_applied || matches!(condition, Condition::Stopped(_)) {
             server.former_addresses.clear();
         }
         if server.is_mac_live && !server.is_outdated {
-            server.generation = server.generation + 1;
+            server.generation += 1;
             server.is_reconciled = false;
         }
         if let Condition::Stopped(stop) = condition {

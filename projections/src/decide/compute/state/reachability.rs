@@ -43,14 +43,14 @@ impl Compute {
                 changed.before.drop_reachability();
                 changed.after.drop_reachability();
             }
-            ComputeEvent::RecoveryPointKept(kept) if self.shown_by(&kept.point).is_some() => {
+            ComputeEvent::RecoveryPointKept(kept) if self.reachability_of_point(&kept.point).is_some() => {
                 kept.point.profile.drop_reachability();
             }
             _ => {}
         }
     }
 
-    fn shown_by(&self, point: &RecoveryPoint) -> Option<&Reachability> {
+    fn reachability_of_point(&self, point: &RecoveryPoint) -> Option<&Reachability> {
         if is_of_source(point) {
             return None;
         }
@@ -60,7 +60,7 @@ impl Compute {
     /// A new snapshot, with the forwards and names that its server has.
     pub(in crate::decide::compute) fn with_reachability(&self, point: &RecoveryPoint) -> RecoveryPoint {
         let mut point = point.clone();
-        if let Some(reachability) = self.shown_by(&point) {
+        if let Some(reachability) = self.reachability_of_point(&point) {
             point.profile.set(ServerOption::Reachability(reachability.clone()));
         }
         point

@@ -110,7 +110,7 @@ impl Rules<'_> {
         events.retain(
             |event| !matches!(event, Event::Compute(event) if matches!(**event, ComputeEvent::TaskPlanned(_))),
         );
-        let is_asked = self.compute.is_asked_around_move(server);
+        let is_asked = self.compute.is_checked_around_move(server);
         let mut steps = first_steps(is_asked);
         steps.extend(last_steps(self.compute.is_shared(&server.place), is_asked));
         events.push(TaskPlanned { task: self.new_task_id(), steps, cause: None }.into());

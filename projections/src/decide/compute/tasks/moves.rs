@@ -35,13 +35,13 @@ impl Task {
 impl Compute {
     /// Whether all hosts distinguish an answer on the route that phones use from a merely local
     /// one.
-    pub fn knows_phones_way(&self) -> bool {
+    pub fn all_hosts_know_phone_route(&self) -> bool {
         self.has(Feature::PhonesWay)
     }
 
     /// Whether a move checks, before and after, that phones reach this server.
-    pub(super) fn is_asked_around_move(&self, server: &Server) -> bool {
-        self.knows_phones_way() && server.is_on && self.required_check(server).is_some()
+    pub(super) fn is_checked_around_move(&self, server: &Server) -> bool {
+        self.all_hosts_know_phone_route() && server.is_on && self.required_check(server).is_some()
     }
 
     /// Whether a hook has to move one of the server's addresses to its new host.

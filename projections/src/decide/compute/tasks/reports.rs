@@ -152,7 +152,7 @@ impl Rules<'_> {
             && matches!(step, Step::CheckTarget | Step::RecheckTarget)
             && task.failures < RETRIES
         {
-            return self.make_way(task, step, problem.clone());
+            return self.set_old_volume_aside(task, step, problem.clone());
         }
         Some(match result.and_then(|output| self.within_quota(task, output)) {
             Ok(output) => self.step_done_events(task, step, output),
@@ -170,7 +170,7 @@ impl Rules<'_> {
                         self.after_incompatible_target(task, &problem)
                     }
                     false if matches!(step, Step::RunCommand | Step::AwaitService) && !task.has_switched() => {
-                        self.give_update_up(task, problem)
+                        self.abandon_update(task, problem)
                     }
                     false if task.has_switched() => self.after_failed_start(task, problem),
                     false => self.after_failed_step(task, problem),
@@ -181,7 +181,7 @@ impl Rules<'_> {
 
     /// Handles a task whose target is suitable but has an old volume of the server. That volume is
     /// first saved as data left behind.
-    fn make_way(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
+    fn set_old_volume_aside(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
         let Some(to) = task.work.target().filter(|to| to.host != task.at.host) else {
             return Some(self.step_done_events(task, step, Output::Done));
         };
@@ -205,7 +205,7 @@ impl Rules<'_> {
             || self.compute.is_source_back(task)
             || self.compute.is_uplink_back(task)
             || self.compute.is_needless_copy(task) == Some(true)
-            || self.compute.holds_up_restore(task)
+            || self.compute.is_blocking_restore(task)
             || self.compute.awaits_stopped_server(task))
         .then(|| self.end(task, TaskOutcome::Cancelled(self.actor())))
     }

@@ -32,7 +32,7 @@ impl Compute {
         }
         if matches!(work, Move { .. })
             && at.host != to.host
-            && server.and_then(|id| self.server(id)).is_some_and(|server| self.is_asked_around_move(server))
+            && server.and_then(|id| self.server(id)).is_some_and(|server| self.is_checked_around_move(server))
             && let Some(stop) = steps.iter().position(|step| *step == Step::Stop)
         {
             steps.insert(stop, Step::CheckService);

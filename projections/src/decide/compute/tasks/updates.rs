@@ -257,18 +257,18 @@ impl Rules<'_> {
             return None;
         }
         let detail = failure_of(task.command_run()?)?;
-        Some(self.give_update_up(task, Problem::new(ProblemCode::EngineFailed, detail)))
+        Some(self.abandon_update(task, Problem::new(ProblemCode::EngineFailed, detail)))
     }
 
     pub(super) fn cancel_command(&self, task: &Task) -> Vec<Event> {
-        self.give_update_up(
+        self.abandon_update(
             task,
             Problem::new(ProblemCode::EngineFailed, "a person has cancelled the command"),
         )
     }
 
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
-    pub(in crate::decide::compute) fn give_update_up(&self, task: &Task, cause: Problem) -> Vec<Event> {
+    pub(in crate::decide::compute) fn abandon_update(&self, task: &Task, cause: Problem) -> Vec<Event> {
         let has_succeeded = task.command_run().is_some_and(|run| run.exit_code == Some(0));
         let has_failed_check = has_succeeded || task.has_changed_nothing();
         let seconds = if has_failed_check { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };

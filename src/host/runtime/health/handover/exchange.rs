@@ -93,7 +93,7 @@ impl Stores {
                 let has_changed;
                 (response.metrics, has_changed) = store.read(asked.server).history(gaps, now);
                 response.has_changes = response.has_changes || has_changed;
-                histories = histories + usize::from(has_changed);
+                histories += usize::from(has_changed);
                 if !has_changed && self.is_needless(asked.server, requester) {
                     let _goes_with_its_server_otherwise = store.remove(asked.server);
                 }
