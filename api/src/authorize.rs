@@ -172,7 +172,7 @@ pub(crate) fn check_freshness(
     ) || (matches!(permission, Permission::HasInOwn(_))
         && !caller.rights.reaches(projections::decide::SYSTEM))
         || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
-    if is_personal && caller.rights.token.is_some() && STALE_AFTER <= app.ports.reads.cluster().staleness {
+    if is_personal && caller.rights.token.is_some() && app.ports.reads.cluster().staleness >= STALE_AFTER {
         return Err(no_leader_error());
     }
     Ok(())

@@ -119,7 +119,7 @@ fn accepts(header: &str, encoding: Encoding) -> bool {
         let mut parts = item.split(';').map(str::trim);
         let is_it = parts.next().is_some_and(|name| name.eq_ignore_ascii_case(encoding.name()));
         let weight = parts.find_map(|part| part.strip_prefix("q=")).map_or(Ok(1.0), str::parse::<f32>);
-        is_it && weight.is_ok_and(|weight| 0.0 < weight)
+        is_it && weight.is_ok_and(|weight| weight > 0.0)
     });
     is_named || encoding == Encoding::Identity
 }

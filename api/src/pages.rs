@@ -80,7 +80,7 @@ impl RowOrderCache {
         };
         row_orders.push_back(order);
         let mut all: usize = row_orders.iter().map(|request| request.rows.len()).sum();
-        while MAX_ORDERS < row_orders.len() || MAX_ROWS < all {
+        while row_orders.len() > MAX_ORDERS || all > MAX_ROWS {
             all -= row_orders.pop_front().map_or(all, |gone| gone.rows.len());
         }
     }

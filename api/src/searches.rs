@@ -49,7 +49,7 @@ impl<T> SearchCache<T> {
         if let Some((_, answer)) = kept.iter().find(|(held, _)| *held == question) {
             return Arc::clone(answer);
         }
-        if MAX_KEPT <= kept.len() {
+        if kept.len() >= MAX_KEPT {
             kept.pop_front();
         }
         let answer = Answer::default();

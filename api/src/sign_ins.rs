@@ -44,7 +44,7 @@ pub(crate) struct SignInQueue {
 
 impl SignInQueue {
     pub(crate) fn push(&mut self, by: Caller, body: CommandBody) {
-        if MOST_WAITING <= self.waiting.len() {
+        if self.waiting.len() >= MOST_WAITING {
             self.waiting.pop_front();
         }
         self.numbered += 1;

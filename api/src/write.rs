@@ -76,7 +76,7 @@ impl Claim {
     fn take(&self) -> Result<bool, ApiError> {
         let mut used = lock(&self.used);
         let is_free = self.is_free(&used)?;
-        if REMEMBERED <= used.newer.len() {
+        if used.newer.len() >= REMEMBERED {
             used.older = std::mem::take(&mut used.newer);
         }
         used.newer.insert(self.key, self.request);

@@ -56,7 +56,7 @@ fn fails_on_stack<M: Message>(bytes: &[u8], stack_size: usize) -> bool {
 fn field(tag: u8, contents: &[u8]) -> Vec<u8> {
     let mut bytes = vec![tag];
     let mut length = contents.len();
-    while 128 <= length {
+    while length >= 128 {
         bytes.push(u8::try_from(length & 127).unwrap_or_default() | 128);
         length >>= 7;
     }

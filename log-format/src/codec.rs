@@ -46,7 +46,7 @@ pub fn encode_state<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
     let bytes = bincode::serde::encode_to_vec(state, state_configuration())
         .map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
     // The encoder ignores the limit.
-    if MAX_STATE < bytes.len() {
+    if bytes.len() > MAX_STATE {
         return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
     }
     Ok(bytes)
@@ -67,7 +67,7 @@ pub fn decode_state<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> 
 pub fn encode_named<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
     let bytes =
         rmp_serde::to_vec_named(state).map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
-    if MAX_STATE < bytes.len() {
+    if bytes.len() > MAX_STATE {
         return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
     }
     Ok(bytes)
@@ -158,7 +158,7 @@ pub fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecErr
 pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, CodecError> {
     let bytes = bincode::serde::encode_to_vec(value, configuration())
         .map_err(|error| CodecError::TooLarge { kind, detail: error.to_string() })?;
-    if MAX_PAYLOAD < bytes.len() {
+    if bytes.len() > MAX_PAYLOAD {
         return Err(CodecError::TooLarge { kind, detail: format!("it has {}", bytes.len()) });
     }
     Ok(bytes)
@@ -166,7 +166,7 @@ pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, Codec
 
 /// Decodes one struct of one schema; the whole slice must be used.
 pub(crate) fn unpack<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
-    if MAX_PAYLOAD < payload.len() {
+    if payload.len() > MAX_PAYLOAD {
         return Err(CodecError::TooLarge { kind, detail: format!("it has {}", payload.len()) });
     }
     let (value, used) = bincode::serde::decode_from_slice(payload, configuration())

@@ -73,7 +73,7 @@ impl Recorded {
 
     /// Whether the sensor's clock was wrong: it saw this after the leader had accepted it.
     pub fn is_skewed(&self, accepted_at: Timestamp) -> bool {
-        SKEW < self.observed_at.since(accepted_at)
+        self.observed_at.since(accepted_at) > SKEW
     }
 }
 
@@ -133,7 +133,7 @@ pub enum EnvelopeError {
 impl Envelope {
     /// Encodes the envelope; the same envelope gives the same bytes.
     pub fn encode(&self) -> Result<Vec<u8>, EnvelopeError> {
-        if MAX_EVENTS < self.events.len() {
+        if self.events.len() > MAX_EVENTS {
             let size = self.events.len();
             let limit = MAX_EVENTS;
             return Err(EnvelopeError::Limit { what: "number of events", size, limit });
@@ -173,7 +173,7 @@ impl Envelope {
         };
         let accepted_at = Timestamp::from_nanos(u64::from_le_bytes(reader.take("accepted-at")?));
         let count = u16::from_le_bytes(reader.take("event count")?);
-        if MAX_EVENTS < usize::from(count) {
+        if usize::from(count) > MAX_EVENTS {
             let size = usize::from(count);
             let limit = MAX_EVENTS;
             return Err(EnvelopeError::Limit { what: "number of events", size, limit });
@@ -220,7 +220,7 @@ impl Recorded {
         let salt = if is_erasable { Salt::new(reader.take("salt")?) } else { Salt::default() };
         let length = u32::from_le_bytes(reader.take("payload length")?);
         let length = usize::try_from(length).unwrap_or(usize::MAX);
-        if MAX_PAYLOAD < length {
+        if length > MAX_PAYLOAD {
             return Err(EnvelopeError::Limit { what: "payload", size: length, limit: MAX_PAYLOAD });
         }
         let payload = reader.slice(length, "payload")?;

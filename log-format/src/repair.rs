@@ -284,7 +284,7 @@ fn need(header: &BatchHeader) -> NeededRecords {
         _ => Members::Present,
     };
     NeededRecords {
-        entries: (0 < entries).then_some((header.first, header.last)),
+        entries: (entries > 0).then_some((header.first, header.last)),
         members,
         count: header.count,
         body_bytes: header.body_length,

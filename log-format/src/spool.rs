@@ -297,7 +297,7 @@ impl<D: Disk> Spool<D> {
         if self.given_before <= upto {
             files += self.forget_unread().map_err(|source| self.poison(source))?;
         }
-        if 0 < files {
+        if files > 0 {
             self.disk.sync_dir(&self.directory).map_err(|source| self.poison(source))?;
         }
         Ok(files)

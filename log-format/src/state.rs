@@ -206,7 +206,7 @@ impl Header {
 
     fn of(file: &impl DiskFile, name: Name) -> Result<Self, SavedError> {
         let mut bytes = [0; HEADER_LENGTH];
-        if HEADER_LENGTH as u64 <= file.length()? {
+        if file.length()? >= HEADER_LENGTH as u64 {
             file.read_at(0, &mut bytes)?;
         }
         match Self::decode(&bytes) {

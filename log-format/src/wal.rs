@@ -439,7 +439,7 @@ fn make_directories<D: Disk>(disk: &D, data: &Path, directory: &Path) -> Result<
 
 pub(crate) fn check_options(options: &WalOptions) -> Result<(), RecoverError> {
     let file_bytes = options.file_bytes;
-    if file_bytes.is_multiple_of(BLOCK_BYTES) && 2 * BLOCK_BYTES <= file_bytes {
+    if file_bytes.is_multiple_of(BLOCK_BYTES) && file_bytes >= 2 * BLOCK_BYTES {
         return Ok(());
     }
     Err(RecoverError::Options { file_bytes })

@@ -26,7 +26,7 @@ pub enum Exclusivity {
 pub struct Startable {
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
-    /// Its settings, with its pool on this host.
+    /// The server's settings, which name its pool on this host.
     pub definition: RunConfig,
     #[serde(rename = "tenure")]
     pub exclusivity: Exclusivity,
@@ -36,26 +36,27 @@ pub struct Startable {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum AloneRequest {
-    /// Keeps the service's list up to date, and shows that the host is at work. Answered by
-    /// [`crate::EngineResponse::Borrowed`].
+    /// Updates the service's list of startable servers, and shows that the host is running.
+    /// Answered by [`crate::EngineResponse::Borrowed`].
     Prepare {
         /// The entries that are new, or have changed.
         changed: Vec<Startable>,
-        /// All servers of the list, if any has left it.
+        /// All servers of the list; `None` unless a server has been removed from it.
         all: Option<Vec<ServerId>>,
         /// The other hosts that are reachable.
         heard: Vec<HostId>,
         /// The servers whose start from a recovery point the log has recorded.
         settled: Vec<ServerId>,
     },
-    /// Starts this host's servers, and plugs them in. Answered by [`crate::EngineResponse::Alone`].
+    /// Starts this host's servers, and connects them to the network. Answered by
+    /// [`crate::EngineResponse::Alone`].
     Run {
         /// Whether to start the servers of which this host has only a recovery point, too.
         with_copies: bool,
         /// Whether this is a dry run.
         is_trial: bool,
     },
-    /// Changes nothing. Answered by [`crate::EngineResponse::Borrowed`].
+    /// Only asks for [`crate::EngineResponse::Borrowed`], and changes nothing.
     Borrowed,
 }
 

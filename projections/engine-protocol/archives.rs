@@ -1,5 +1,4 @@
-//! Requests that take servers out of the cluster and into it: manifests, archives, and pools of
-//! other clusters.
+//! Requests that export and import servers: manifests, archives, and pools of other clusters.
 
 use std::net::IpAddr;
 
@@ -14,17 +13,17 @@ use crate::{EpochToken, Manifest};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum ArchiveRequest {
-    /// Writes each manifest into its pool, beside the volume or snapshot that it describes. That
-    /// data may be still to come. A manifest is removed with its data.
+    /// Writes each manifest into its pool, beside the volume or snapshot that it describes, which
+    /// need not exist yet. A manifest is removed with its data.
     Describe(Vec<(String, Manifest)>),
-    /// Makes an existing pool one of this service, without a change to its data. Answered by
+    /// Adds an existing pool to this service, without changing its data. Answered by
     /// [`crate::EngineResponse::Capabilities`].
     AdoptPool {
         name: String,
         /// The pool's folder, loop file or ZFS dataset.
         path: String,
     },
-    /// Lists the servers of which the pool with this name has data. Answered by
+    /// Lists the servers that have data in the named pool. Answered by
     /// [`crate::EngineResponse::StoredServers`].
     #[serde(rename = "Holdings")]
     StoredServers(String),
@@ -44,12 +43,14 @@ pub enum ArchiveSession {
     Import(String, EpochToken),
     /// Like `Import`, but fails as soon as the server needs a disk of more than this many bytes.
     ImportWithin(String, EpochToken, u64),
-    /// Receives the root of a machine as a tar archive, and makes it this server's volume in this
-    /// pool, with a disk of at most so many bytes. It sends an [`ImportResult`] as JSON.
+    /// Receives a machine's root file system as a tar archive, and makes it this server's volume in
+    /// this pool. The number limits the disk's size in bytes. Replies with an [`ImportResult`] as
+    /// JSON.
     MoveIn(String, EpochToken, Option<u64>),
     /// Sends the [`crate::Listing`] of a container's files.
     List(ServerId),
-    /// Receives a later pass for a stopped container, and sends an [`ImportResult`] as JSON.
+    /// Receives a later [`crate::Pass`] of an import for a stopped container, and replies with an
+    /// [`ImportResult`] as JSON.
     Pass {
         #[serde(rename = "vps")]
         server: ServerId,
@@ -62,7 +63,7 @@ pub enum ArchiveSession {
 }
 
 impl ArchiveSession {
-    /// The server that is read or made.
+    /// The server that the session reads or creates.
     pub const fn server(&self) -> ServerId {
         match self {
             Self::Export(_, manifest) => manifest.id,
@@ -72,8 +73,8 @@ impl ArchiveSession {
     }
 }
 
-/// What a pass has changed in the files of a machine, and the settings that it has found in them.
-/// All of it is untrusted.
+/// What one pass of an import has changed in a machine's files, and the settings that it found in
+/// them. All fields are untrusted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ImportResult {
@@ -102,7 +103,7 @@ impl ServerSource {
     /// What the log puts before the path of an image that is an export.
     pub const EXPORT_PREFIX: &str = "export:";
 
-    /// Reads a source; `None`: it names no server.
+    /// Parses an image's source; `None` if it does not name a server.
     pub fn parse(source: &str) -> Option<Self> {
         ServerId::parse(source.strip_prefix(Self::PREFIX)?.rsplit('/').next()?).map(Self)
     }
@@ -133,8 +134,8 @@ pub struct StoredServer {
 pub struct StoredCopy {
     /// The snapshot; `None`: the volume.
     pub point: Option<RecoveryPointId>,
-    /// When it came into the pool, as the store knows it.
+    /// When the data arrived in the pool, according to the store.
     pub made_at: Timestamp,
-    /// Its description; `None`: an earlier version made it, or the file cannot be read.
+    /// `None` if an earlier version made the copy, or the manifest cannot be read.
     pub manifest: Option<Manifest>,
 }

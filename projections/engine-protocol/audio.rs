@@ -43,23 +43,24 @@ impl From<Timing> for (u32, u32, u64) {
     }
 }
 
-/// A stream since its first packet. Times are microseconds by the clock of [`ServerAudio::now`].
+/// A stream's counters since its first packet. Times are microseconds by the clock of
+/// [`ServerAudio::now`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamCounts {
-    /// The time of its first packet. After a long pause, a stream is counted again.
+    /// The time of the first packet. After a long pause, the counting restarts.
     pub first: u64,
-    /// The time of its last packet.
+    /// The time of the last packet.
     pub last: u64,
     /// The payload type of its audio.
     pub payload_type: u8,
     /// Whether its last packet was comfort noise, which announces a silence.
     pub is_in_silence: bool,
-    /// The packets, with duplicates.
+    /// The number of packets, including duplicates.
     pub packets: u32,
     /// The number of packets that the sequence numbers imply.
     pub expected: u32,
     pub duplicates: u32,
-    /// The gaps in the sequence.
+    /// The number of gaps in the sequence numbers.
     pub bursts: u32,
     /// The highest sequence number; `None` from an engine service of 0.2.0.
     #[serde(default)]
@@ -80,7 +81,7 @@ pub struct ReportHead {
 /// The cumulative delays and drops of a server. A counter that cannot be read is 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourcePressure {
-    /// Microseconds at its limit of processors.
+    /// Microseconds for which the server was throttled at its CPU limit.
     pub throttled: u64,
     /// Microseconds of waiting for a processor.
     pub cpu_pressure: u64,
@@ -99,13 +100,13 @@ pub struct ServerAudio {
     pub server: ServerId,
     /// The time of the reading, in microseconds of a monotonic clock.
     pub now: u64,
-    /// Whether streams may be missing: it has too many, or the counting has just begun.
+    /// Whether streams may be missing: the server has too many, or the counting has just begun.
     pub is_partial: bool,
-    /// Its RTP streams in both directions.
+    /// The RTP streams in both directions.
     pub streams: Vec<(StreamId, StreamCounts)>,
-    /// Its RTCP reports in both directions.
+    /// The RTCP reports in both directions.
     pub reports: Vec<(StreamId, ReportHead)>,
-    /// Read only while it has streams.
+    /// Read only while the server has streams.
     #[serde(rename = "strain")]
     pub pressure: Option<ResourcePressure>,
 }

@@ -10,10 +10,10 @@ const MAX_MONITORS_BYTES: usize = 1_024;
 const MAX_NAME_BYTES: usize = 64;
 const KEY_BYTES: std::ops::RangeInclusive<usize> = 40..=128;
 
-/// The member of a request that is wrong, and why. It never quotes a key.
+/// The name of a request's invalid field, and the reason, which never quotes a key.
 pub type CephConfigError = (&'static str, String);
 
-/// The pool and the key that these files give. A keyring with one client needs no `user`.
+/// Reads the pool and the key from Ceph's files. A keyring with one client needs no `user`.
 pub fn read_ceph_files(
     config: &str,
     keyring: &str,
@@ -48,7 +48,7 @@ pub fn read_ceph_files(
     check_ceph_pool(&pool, &key).map(|()| (pool, key))
 }
 
-/// Refuses values that would be more than a value in a file or a command of Ceph.
+/// Refuses values that could inject options into a file or a command of Ceph.
 pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Password) -> Result<(), CephConfigError> {
     let has_only =
         |text: &str, more: &str| text.chars().all(|text| text.is_ascii_alphanumeric() || more.contains(text));
@@ -68,7 +68,7 @@ pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Passw
 
 /// Returns the values of an option as pairs of section and value.
 fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String, String)>, CephConfigError> {
-    if MAX_FILE_BYTES < text.len() {
+    if text.len() > MAX_FILE_BYTES {
         return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));
     }
     let text = user_text::decode(text.as_bytes()).text.replace("\\\n", "");

@@ -50,7 +50,7 @@ pub struct FencedServer {
     pub epoch: Epoch,
     /// The name of the gateway's network.
     pub network: String,
-    /// The server's address there.
+    /// The server's address on that network.
     pub address: IpAddr,
     /// When the host requested the majority that confirmed this lease, by the boot clock.
     pub confirmed_at: Duration,
@@ -78,9 +78,9 @@ pub struct SipTarget {
     #[serde(rename = "vps")]
     pub server: ServerId,
     pub holder: HostId,
-    /// The name of the network whose gateway fences it.
+    /// The name of the network whose gateway fences the server.
     pub network: String,
-    /// Its address there, and its port for SIP over UDP.
+    /// The server's address on that network, with its port for SIP over UDP.
     pub address: SocketAddr,
 }
 
@@ -97,10 +97,11 @@ pub struct ProbedNetwork {
     pub guest: ipnet::IpNet,
     /// The other hosts whose beacons should arrive on this network.
     pub peers: Vec<HostId>,
-    /// Whether no other host could take a server over there. No frame leaves the host then.
+    /// Whether no other host could take over a server on this network. If so, no frame leaves the
+    /// host.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_unshared: bool,
-    /// Whether this host runs no server there.
+    /// Whether this host runs no server on this network.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_unused: bool,
 }
@@ -125,11 +126,12 @@ pub struct WatchedServer {
     #[serde(rename = "vps")]
     pub server: ServerId,
     pub holder: HostId,
-    /// The last epoch in which the server is that host's. A claim has the next one.
+    /// The last epoch in which the server belongs to the other host. A claim carries the next
+    /// epoch.
     pub epoch: Epoch,
     /// The name of the network on which the server is probed.
     pub network: String,
-    /// Its address there.
+    /// The server's address on that network.
     pub address: IpAddr,
     /// The MAC address of the NIC that has `address`.
     pub mac: Mac,
@@ -142,7 +144,7 @@ pub struct WatchedServer {
 pub struct WatchStatus {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The epoch of its order.
+    /// The epoch from the server's [`WatchedServer`] entry.
     pub epoch: Epoch,
     /// Whether the server answers; `None`: not known yet, or the gateway does not answer either.
     pub answers: Option<bool>,
@@ -150,7 +152,7 @@ pub struct WatchStatus {
     pub is_fenced: bool,
 }
 
-/// What an agent has found.
+/// The results of an agent's probes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Findings {
     /// The state of each network that has been probed for long enough, by name.
@@ -176,7 +178,7 @@ pub struct LeaseGate {
     pub claimed_at: Duration,
     /// Since when the server has received requests without its programs sending anything.
     pub asked_since: Duration,
-    /// When it last got a request.
+    /// When the server last received a request.
     pub asked_at: Duration,
 }
 

@@ -13,11 +13,11 @@ use serde::{Deserialize, Serialize};
 pub struct Guard {
     /// The addresses of all hosts, and the gateways of the cluster's own networks.
     pub hosts: Vec<IpAddr>,
-    /// The ports of console and API, which the filters of the ports open and close.
+    /// The ports of the console and the API. The filters on the guests' ports allow or deny them.
     pub console_ports: Vec<u16>,
-    /// The port of UDP at which sensors take mirrored SIP.
+    /// The UDP port on which sensors receive mirrored SIP.
     pub hep_port: Option<u16>,
-    /// The ports of SIP that the cluster's settings name.
+    /// The SIP ports from the cluster's settings.
     pub sip_ports: Vec<PortRange>,
     /// The name servers of all networks. The service adds those of its host.
     pub name_servers: Vec<IpAddr>,
@@ -25,7 +25,7 @@ pub struct Guard {
     pub networks: Vec<GuardedNetwork>,
     /// The addresses of all servers.
     pub servers: Vec<(IpAddr, ServerId)>,
-    /// The MAC addresses of their NICs, from which guests derive further addresses of IPv6.
+    /// The MAC addresses of the servers' NICs, from which guests derive further IPv6 addresses.
     pub macs: Vec<Mac>,
     /// The internal address of each server that has forwards, with those forwards.
     pub forwards: Vec<(IpAddr, OutsideAddress)>,
@@ -35,7 +35,7 @@ pub struct Guard {
 #[serde(deny_unknown_fields)]
 pub struct GuardedNetwork {
     pub range: IpNet,
-    /// Whether the range has no other machines than guests and their gateway.
+    /// Whether the range contains only guests and their gateway.
     pub has_only_guests: bool,
     /// Whether the guests' traffic is translated to the address of their host.
     pub has_nat: bool,

@@ -1,4 +1,5 @@
-//! What the inbound rules of servers admit beside named networks, and who has reached their ports.
+//! What servers' inbound rules admit besides named networks, and which addresses have reached the
+//! servers' ports.
 
 use std::net::IpAddr;
 
@@ -29,9 +30,9 @@ pub fn with_usual_sip_ports(more: impl IntoIterator<Item = PortRange>) -> Vec<Po
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Inbound {
-    /// The ports of SIP at all servers, beside [`USUAL_SIP_PORTS`].
+    /// The SIP ports of all servers, in addition to [`USUAL_SIP_PORTS`].
     pub sip_ports: Vec<PortRange>,
-    /// The servers that admit more.
+    /// The servers that admit additional ports or addresses.
     pub servers: Vec<Admitted>,
 }
 
@@ -47,20 +48,20 @@ impl Inbound {
 pub struct Admitted {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Its further ports of SIP.
+    /// The server's additional SIP ports.
     pub sip_ports: Vec<PortRange>,
-    /// The addresses of its phones, if a rule names `phones`.
+    /// The addresses of the server's phones, if a rule names `phones`.
     pub phones: Vec<IpAddr>,
 }
 
-/// One address that has sent to one port of a server. Calls and pings are no visits.
+/// One address that has sent to one port of a server. Calls and pings do not count as visits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PortVisit {
     /// The server's port.
     pub port: u16,
-    /// Whether it is a port of UDP, and not of TCP.
+    /// Whether the port is UDP rather than TCP.
     pub is_udp: bool,
-    /// The source address. That of a refused packet, and of any datagram, can be forged.
+    /// The source address. It can be spoofed in a refused packet and in any datagram.
     pub from: IpAddr,
     /// Whether the filter has dropped the packet. Otherwise the server has answered it.
     pub is_refused: bool,
@@ -68,14 +69,14 @@ pub struct PortVisit {
     pub seconds_ago: u32,
 }
 
-/// What the filter of a running server has noted since its start on this host.
+/// The visits that a running server's filter has recorded since the server started on this host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortVisits {
     /// Sorted by port.
     pub visits: Vec<PortVisit>,
     /// For how long the filter has watched, up to [`Self::KEPT_SECONDS`].
     pub watched_seconds: u32,
-    /// Whether some visitors are missing, since there were too many.
+    /// Whether some visits are missing because there were too many.
     pub is_partial: bool,
     /// The addresses that count as `phones` now; empty unless a rule names `phones`.
     pub phones: Vec<IpAddr>,

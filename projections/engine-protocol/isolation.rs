@@ -13,8 +13,8 @@ use crate::Inbound;
 /// It does not leave the host, and a guest cannot set it or clear it.
 pub const FORGED_MARK: u32 = 0x0010_0000;
 
-/// The cluster's own ports and the customers' networks. The service keeps the last one that it was
-/// given, so the rules hold while the host's other processes do not run.
+/// The cluster's own ports and the customers' networks. The service stores the latest value, so the
+/// rules stay in force while the host's other processes are down.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Isolation {
@@ -26,8 +26,8 @@ pub struct Isolation {
     pub console_ports: Vec<u16>,
     /// The networks that belong to customers.
     pub private_networks: Vec<IpNet>,
-    /// What each server of this host may reach of these, and each server that is about to come. A
-    /// server that is not listed reaches only the networks in which it has an address.
+    /// The exceptions for each server that is on this host or about to move here. A server that is
+    /// not listed reaches only the networks in which it has an address.
     pub servers: Vec<Reach>,
     /// The servers that may send nothing, since their customer is suspended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -43,17 +43,17 @@ pub struct Isolation {
 pub struct Reach {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The private networks that are open to it; `None`: all of them.
+    /// The private networks that the server may reach; `None`: all of them.
     pub networks: Option<Vec<IpNet>>,
-    /// Whether it may reach console and API.
+    /// Whether the server may reach the console and the API.
     pub console: bool,
 }
 
-/// The kinds of packets that the filter of a running server has met in the last hour.
+/// The kinds of packets that a running server's filter has caught in the last hour.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilterReport {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The kinds of packets: sorted, and at most `PacketsFiltered::MAX`.
+    /// Sorted, and at most `PacketsFiltered::MAX`.
     pub packets: Vec<Filtered>,
 }

@@ -19,7 +19,7 @@ pub struct LeaseGrant {
     pub renewed: Vec<(ServerId, u32)>,
     /// The servers that no longer need a lease.
     pub released: Vec<ServerId>,
-    /// The servers whose leases end now. One that has no lease gets an ended one.
+    /// The servers whose leases end now. A server without a lease gets an expired one.
     pub revoked: Vec<ServerId>,
     /// The renewed servers whose leases are also renewed by their gateways. `until_millis` does not
     /// apply to their ports.

@@ -98,7 +98,7 @@ pub enum Contents {
     Template(String),
     /// An image at this path: an OCI layout for `lxc`, a disk or a kernel for `qemu`.
     Image(String),
-    /// A snapshot in the same pool. The volume stays whole when the snapshot is dropped.
+    /// A snapshot in the same pool. The volume stays intact when the snapshot is dropped.
     Point {
         /// The snapshot's server: the same one at a takeover, another one for a clone.
         of: ServerId,
@@ -124,9 +124,9 @@ impl std::fmt::Debug for Password {
 pub struct NicConfig {
     /// The host's bridge that the NIC is attached to; `None` if the NIC is isolated.
     pub bridge: Option<String>,
-    /// Whether the bridge is the administrator's, so that a start fails while it is missing.
-    /// Otherwise a missing bridge is made with the gateway's address, unless the host reaches the
-    /// network's range already.
+    /// Whether the administrator manages the bridge, so that a start fails while it is missing.
+    /// Otherwise a missing bridge is created with the gateway's address, unless the host already
+    /// reaches the network's range.
     #[serde(default)]
     pub awaits_bridge: bool,
     /// The server's address, with the prefix of its network.
@@ -199,7 +199,7 @@ pub struct RunConfig {
     /// The call that [`EngineRequest::TestBoot`] makes once the server has passed its check.
     #[serde(default, skip_serializing_if = "is_default")]
     pub test_call: Option<Box<TestCallOrder>>,
-    /// The address and the ports at which the outside reaches the server, if it has forwards.
+    /// The server's external address and ports, if it has port forwards.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outside: Option<Box<OutsideAddress>>,
 }
@@ -259,7 +259,7 @@ pub enum EngineRequest {
     /// [`EngineResponse::Liveness`], without a wait for a guest or a disk.
     #[serde(rename = "Vitals")]
     Liveness,
-    /// Checks these servers side by side. Answered by [`EngineResponse::HealthCheckResults`] within
+    /// Checks these servers concurrently. Answered by [`EngineResponse::HealthCheckResults`] within
     /// 4 s.
     #[serde(rename = "Ask")]
     CheckHealth(Vec<HealthCheck>),
@@ -273,7 +273,7 @@ pub enum EngineRequest {
     /// Registers at a running server's address, and calls its echo. Answered by
     /// [`EngineResponse::Called`] within half a minute.
     TestCall(ServerId, NicConfig, TestCallOrder),
-    /// Starts or ends hiding from its TCP peers that a server stops or boots.
+    /// Starts or stops hiding from a server's TCP peers that the server is stopping or booting.
     HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
@@ -314,7 +314,7 @@ pub enum EngineRequest {
         name: String,
         /// The pool's kind of store: btrfs, ZFS or qcow2.
         kind: StoreKind,
-        /// Where the pool keeps its data: the default folder, a loop file, or an existing place.
+        /// Where the pool keeps its data: the default folder, a loop file, or existing storage.
         site: PoolSite,
     },
     /// Grows, repairs or removes the pool with this name, and answers with the new
@@ -325,7 +325,7 @@ pub enum EngineRequest {
     Capacity(Vec<IpAddr>),
     /// Sets what guests must not reach. Answered by [`EngineResponse::Filtered`].
     Isolate(Isolation),
-    /// Asks who has reached the ports of a server. Answered by [`EngineResponse::Visits`].
+    /// Asks which addresses have reached a server's ports. Answered by [`EngineResponse::Visits`].
     Visits(ServerId),
     /// Keeps guests from hosts and private networks. Answered by [`EngineResponse::Filtered`].
     Guard(Guard),
@@ -371,8 +371,9 @@ pub enum EngineRequest {
     /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
     /// by [`EngineResponse::Started`].
     Start(EpochToken, RunConfig),
-    /// Gives a running container its changed addresses and options, and announces it. A running
-    /// machine gets its changed filter and rate limits. Answered by [`EngineResponse::Started`].
+    /// Applies changed addresses and options to a running container, and announces it on the
+    /// network. A running VM gets its changed filter and rate limits. Answered by
+    /// [`EngineResponse::Started`].
     Reconfigure(EpochToken, RunConfig),
     /// Starts a server without a network, and checks whether it stays up and answers SIP.
     /// Then kills it. Answered by [`EngineResponse::TestBooted`].
@@ -389,8 +390,9 @@ pub enum EngineRequest {
     Wipe(EpochToken),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
     Snapshot(EpochToken, RecoveryPointId),
-    /// Asks whether a server's volume still has the data of this snapshot. The time names a round
-    /// of copies, for which the pool is flushed once. Answered by [`EngineResponse::Unchanged`].
+    /// Asks whether a server's volume still has the data of this snapshot. The time identifies a
+    /// round of copies, for which the pool is flushed once. Answered by
+    /// [`EngineResponse::Unchanged`].
     IsUnchanged(EpochToken, RecoveryPointId, Timestamp),
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
@@ -407,14 +409,14 @@ pub enum EngineRequest {
     ShutDown,
     /// Writes manifests, adopts a pool, or waits for an import.
     Archive(ArchiveRequest),
-    /// Works in a restic repository.
+    /// Runs an operation in a restic repository.
     Repository(RepositoryAccess, RepositoryRequest),
     /// Prepares or concludes a live move to this host.
     Migration(MigrationRequest),
-    /// Works in a shared pool.
+    /// Runs an operation in a shared pool.
     Shared(SharedRequest),
-    /// Removes the volume in this pool that a move within the host has left. The epoch is that of
-    /// the move, and the server runs on. A repetition does nothing.
+    /// Removes the old volume that a move within the host has left behind in this pool. The epoch
+    /// is that of the move, and the server keeps running. Repeating the request does nothing.
     DropVolume(EpochToken, String),
     /// Gives the fence agent its orders. Answered by [`EngineResponse::Findings`].
     Watch(fencing::Orders),
@@ -517,13 +519,14 @@ pub enum EngineResponse {
     /// The audio of each server whose ports count it, or why the kernel cannot count.
     Audio(Result<Vec<audio::ServerAudio>, log_format::event::Problem>),
     BusiestProcesses(BusiestProcesses),
-    /// What the host can give to servers.
+    /// The resources that the host has for servers.
     Capacity(Capacity),
-    /// The running servers whose filters have met something in the last hour.
+    /// The running servers whose filters have caught packets in the last hour.
     Filtered(Vec<FilterReport>),
-    /// Services of hosts, each after the address of a guest that is connected to it.
+    /// Pairs of a guest's address and the host's service to which that guest is connected.
     ServicesInUse(Vec<(IpAddr, std::net::SocketAddr)>),
-    /// Who has reached the ports of a server; `None` if it does not run, or nothing notes that.
+    /// The visits to a server's ports; `None` if the server does not run, or visits are not
+    /// recorded.
     Visits(Option<PortVisits>),
     /// The state of the host's routing.
     Routed(Box<RoutingReport>),
@@ -544,8 +547,8 @@ pub enum EngineResponse {
     /// The server has stayed up in [`EngineRequest::TestBoot`], and passed its check on the route
     /// that phones take.
     Reached,
-    /// What a test call has found, without its MOS. It stands for `Reached` in a test boot that has
-    /// made one.
+    /// The result of a test call, without its MOS. A test boot that made a call returns this
+    /// instead of `Reached`.
     Called(TestCall),
     /// The server is stopped; `None` if it was not running before the request.
     Stopped(Option<Stop>),
@@ -560,21 +563,21 @@ pub enum EngineResponse {
         /// Whether the machine is shutting down, and no server runs or starts any more.
         has_stopped: bool,
     },
-    /// The servers of which a pool has data.
+    /// The servers that have data in a pool.
     #[serde(rename = "Holdings")]
     StoredServers(Vec<StoredServer>),
     /// The backups in a repository, the oldest first.
     Backups(Vec<StoredBackup>),
     /// The backups in a repository, and what else was found there.
     Tidied(Vec<StoredBackup>, RepositoryFindings),
-    /// The milliseconds of downtime, if a live move has brought a machine that has run here. After
-    /// `None`, that move never starts the machine here.
+    /// The downtime in milliseconds, if a live move has brought a VM here and it has run. After the
+    /// answer `None`, that move never starts the VM here.
     Arrived(Option<u32>),
     /// Whether a volume is known to have the data of a snapshot.
     Unchanged(bool),
     /// The clients of other hosts that Ceph refuses.
     Fenced(Vec<String>),
-    /// What should be changed, each with its command.
+    /// Recommended changes, each with the command that makes it.
     Advice(Vec<log_format::event::MissingPrerequisite>),
     /// What the fence agent has found.
     Findings(fencing::Findings),
@@ -589,7 +592,7 @@ pub enum EngineResponse {
 /// The priority of some work in the engine service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Priority {
-    /// A server or its phones wait for the work.
+    /// A server or its phones are waiting for the work.
     #[default]
     Usual,
     /// The work makes or tests a replica or a backup, so it yields to the running servers.

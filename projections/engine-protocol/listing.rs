@@ -1,4 +1,5 @@
-//! The files of an old machine or of a server as a list, and what a pass of a move must bring.
+//! File lists of a machine that is being imported and of its server, and the changes that one pass
+//! of the import must transfer.
 //!
 //! A list is what `find` prints with [`Listed::FORMAT`], after one record with the time of its
 //! machine. Each record ends with a zero byte. A list is untrusted.
@@ -12,24 +13,24 @@ pub const MACHINE_ID_FILE: &str = "etc/machine-id";
 /// The state of a file, a folder, a link or a pipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Listed {
-    /// The letter by which `find -type` knows its kind.
+    /// The file type, as the letter that `find -type` uses.
     pub kind: char,
-    /// The permissions.
+    /// The permission bits.
     pub mode: u32,
     /// The user and the group.
     pub owner: (u32, u32),
     /// The length in bytes.
     pub size: u64,
-    /// When its contents were changed, since 1970.
+    /// The mtime: when the contents last changed, since 1970.
     pub modified: Duration,
-    /// When anything about it was changed. No program can set this time back.
+    /// The ctime: when the contents or metadata last changed. No program can set this time back.
     pub touched: Duration,
 }
 
 /// All files of a machine or a server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listing {
-    /// The time of its machine when the list was begun.
+    /// When the listing began, by the listed machine's clock.
     began_at: Duration,
     /// The files by their paths, which have no leading slash.
     pub files: BTreeMap<Vec<u8>, Listed>,
@@ -38,13 +39,13 @@ pub struct Listing {
 /// One pass of a move: the changes that make a server's files equal to those of its old machine.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Pass {
-    /// The paths that are sent, each after its folders.
+    /// The paths to send, each after its parent folders.
     pub sent: BTreeSet<Vec<u8>>,
-    /// The paths that are removed with all that is below them.
+    /// The paths to remove recursively.
     pub removed: Vec<Vec<u8>>,
     /// How many plain files have changed.
     pub files: u64,
-    /// The bytes of those files.
+    /// The total size of the changed plain files.
     pub bytes: u64,
 }
 
@@ -88,7 +89,8 @@ impl Listed {
 }
 
 impl Listing {
-    /// The most bytes of a list, and of the paths that one pass removes: about five million files.
+    /// The maximum size of a list, and of the paths that one pass removes: about five million
+    /// files.
     pub const MAX_BYTES: u64 = 512 << 20;
 
     /// The first record of a list that is begun at this time.

@@ -11,7 +11,7 @@ use crate::NicConfig;
 /// The state of a host's servers and pools.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Liveness {
-    /// Every server that runs or has endings.
+    /// Every server that is running or has exited unexpectedly.
     pub servers: Vec<ServerLiveness>,
     pub pools: Vec<PoolLiveness>,
 }
@@ -21,17 +21,19 @@ pub struct Liveness {
 pub struct ServerLiveness {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The time since this run began, also by a reboot from inside; `None` without a process.
+    /// The time since this run began; `None` without a process. A reboot from inside begins a new
+    /// run.
     pub run_millis: Option<u64>,
     /// Why the server is paused, if it is. The freeze for a snapshot is no pause.
     pub pause: Option<PauseReason>,
-    /// The last ten endings, oldest first. A stop or a wipe clears them.
+    /// The last ten unrequested exits, oldest first. A stop or a wipe clears them.
     pub endings: Vec<RunExit>,
-    /// The number of all endings since the last stop.
+    /// The number of unrequested exits since the last stop.
     pub ending_count: u32,
-    /// The last five lines before the last ending. They come from the guest, so they are untrusted.
+    /// The last five lines of output before the last exit. They come from the guest, so they are
+    /// untrusted.
     pub last_output: Vec<String>,
-    /// What was last measured of the present run.
+    /// The latest measurements of the current run.
     #[serde(default)]
     pub gauges: Gauges,
     /// The name that the PBX gave in its last answer of this run. It is untrusted.
@@ -45,16 +47,16 @@ pub struct ServerLiveness {
 /// The kernel has killed programs of a container for lack of memory.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemoryKills {
-    /// The name of the last one, which the guest has chosen.
+    /// The name of the last killed program. The guest chooses it.
     pub program: String,
-    /// The time since then.
+    /// The time since the last kill.
     pub ago_millis: u64,
 }
 
 /// Whether a running server is on the network, and how near it is to its limits. `None`: unknown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gauges {
-    /// Whether it is on the network, as far as its own port shows.
+    /// Whether the server is on the network, as far as its own port shows.
     pub connection: Option<Connection>,
     /// The bytes in a container's volume.
     pub disk: Option<LimitUsage>,
@@ -63,10 +65,10 @@ pub struct Gauges {
     /// A problem that the last snapshot has left in the guest; `None` also if there is none.
     #[serde(default)]
     pub snapshot: Option<SnapshotTrouble>,
-    /// Whether its output shows that systemd has ended its boot in emergency mode.
+    /// Whether the server's output shows that systemd has booted into emergency mode.
     #[serde(default)]
     pub is_in_emergency: Option<bool>,
-    /// Whether it has inbound rules that the kernel does not enforce.
+    /// Whether the server has inbound rules that the kernel does not enforce.
     #[serde(default)]
     pub lacks_port_rules: Option<bool>,
 }
@@ -103,7 +105,7 @@ pub struct LimitUsage {
 }
 
 impl LimitUsage {
-    /// Whether at least this share of the limit is used.
+    /// Whether at least `percent` of the limit is used.
     pub fn reaches(self, percent: u8) -> bool {
         u128::from(self.limit) * u128::from(percent) <= u128::from(self.used) * 100
     }
@@ -131,11 +133,11 @@ pub struct RunExit {
 /// What ended a container's first process, or QEMU.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExitCause {
-    /// The kernel killed it for lack of memory.
+    /// The kernel killed the process for lack of memory.
     OutOfMemory,
-    /// It exited with this code. A guest that powers itself off has the code 0.
+    /// The process exited with this code. A guest that powers itself off has the code 0.
     Exit(i32),
-    /// This signal killed it.
+    /// This signal killed the process.
     Signal(i32),
     /// The guest rebooted within seconds of its last reboot.
     Reboot,
@@ -164,13 +166,14 @@ pub struct PoolLiveness {
     /// Whether one of its disks is missing or has had errors; `None` if that is not known.
     #[serde(default)]
     pub has_failing_disk: Option<bool>,
-    /// The problems of the pool's disks. They are known if `has_failing_disk` is. 0.2.0 names none.
+    /// The problems of the pool's disks, valid only if `has_failing_disk` is `Some`. Version 0.2.0
+    /// reports none.
     #[serde(default)]
     pub flaws: Vec<PoolFlaw>,
 }
 
 impl PoolLiveness {
-    /// Without `flaws`, nothing is known of the disks.
+    /// `flaws` is `None` if the state of the disks is unknown.
     pub fn new(pool: String, fault: Option<PoolFault>, flaws: Option<Vec<PoolFlaw>>) -> Self {
         let is_disk = |flaw: &PoolFlaw| matches!(flaw, PoolFlaw::FailingDisk(_));
         let has_failing_disk = flaws.as_ref().map(|all| all.iter().any(is_disk));
@@ -178,7 +181,7 @@ impl PoolLiveness {
     }
 }
 
-/// The word by which a person names a disk that is missing.
+/// The word that a user types to refer to a missing disk.
 pub const MISSING_DISK: &str = "missing";
 /// The label of a btrfs that `palisade setup` has made.
 pub const POOL_LABEL: &str = "palisade";
@@ -192,7 +195,7 @@ pub enum PoolFlaw {
     Unmirrored,
     /// Metadata runs out of space, although the pool has free space.
     LacksMetadata,
-    /// The last scrub has met blocks without a good copy, which these files use.
+    /// The last scrub found blocks without a good copy. These files use them.
     Damaged(Vec<DamagedFile>),
     /// The scrub that was due has failed, for this reason.
     Unscrubbed(String),
@@ -203,22 +206,22 @@ pub enum PoolFlaw {
 pub struct DamagedFile {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Its path there, which the guest has chosen.
+    /// The file's path, which the guest has chosen.
     pub path: String,
-    /// Whether it is in the server's newest snapshot here, and not in its volume.
+    /// Whether the file is in the server's newest snapshot on this host, rather than in its volume.
     pub is_copy: bool,
 }
 
 /// Why a pool cannot be used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PoolFault {
-    /// The pool takes no writes.
+    /// The pool accepts no writes.
     ReadOnly,
     /// The pool is not mounted, or its file or dataset is missing.
     Gone,
     /// Ceph does not complete the host's writes.
     CephStalled,
-    /// Ceph takes no writes, since it is full or the pool has reached its quota.
+    /// Ceph accepts no writes, since it is full or the pool has reached its quota.
     CephFull,
 }
 
@@ -273,8 +276,8 @@ pub enum HealthCheckResult {
     /// The PBX has answered SIP only from nearby: a container from its own address, a machine from
     /// that of its gateway. It may drop unknown sources, or no phone may reach it.
     Nearby,
-    /// Like [`Self::Nearby`], for a container whose gateway does not answer. A network whose phones
-    /// are all in its subnet may have no gateway.
+    /// A container has answered only from its own address, and its gateway does not answer. A
+    /// network whose phones are all in its subnet may have no gateway.
     WithoutGateway,
 }
 

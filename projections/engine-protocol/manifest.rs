@@ -1,4 +1,5 @@
-//! The description that lies beside the data of a server: in a pool, an archive or a repository.
+//! The manifest: a description that is stored beside a server's data in a pool, an archive or a
+//! repository.
 //!
 //! People read its JSON, and later versions must read it too. So ids, times and addresses are text,
 //! members are only added, and unknown ones are ignored.
@@ -14,10 +15,10 @@ use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// What another cluster needs to run a server from its data. It may come from anyone.
+/// What another cluster needs to run a server from its data. A manifest is untrusted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
-    /// The version of this form: [`Manifest::FORMAT`].
+    /// The version of the format: [`Manifest::FORMAT`].
     pub format: u32,
     pub name: String,
     /// The server's id in the cluster that made the copy.
@@ -59,11 +60,11 @@ pub struct Manifest {
     pub rules: OwnRules,
     /// The options that differ from their default.
     pub options: Vec<ServerOption>,
-    /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not
-    /// know.
+    /// The server's port forwards. They are not in `options`, since 0.2.0 refuses unknown options.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<OutsideAddress>,
-    /// The options about the numbers that the server may call. They are separate for 0.2.0, too.
+    /// The options about the numbers that the server may call. They are not in `options`, since
+    /// 0.2.0 refuses unknown options.
     #[serde(rename = "tolls", default, skip_serializing_if = "Vec::is_empty")]
     pub toll_options: Vec<ServerOption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -97,7 +98,7 @@ pub struct ManifestAddress {
 }
 
 impl Manifest {
-    /// The form that this version writes. It reads no later one.
+    /// The format version that this program writes. Later versions cannot be read.
     pub const FORMAT: u32 = 1;
     /// The name of the file in an archive, where it is the first entry, and in a repository.
     pub const FILE: &str = "manifest.json";

@@ -5,22 +5,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::Process;
 
-/// What a server has used so far. The counters begin again with each run. A server that does not
-/// run has only its disk.
+/// What a server has used so far. The counters restart with each run. For a stopped server, only
+/// the disk usage is known.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counters {
-    /// The processor time of all its processes.
+    /// The CPU time of all the server's processes.
     pub cpu_micros: Option<u64>,
-    /// The memory that it uses now.
+    /// The current memory use.
     pub memory_bytes: Option<u64>,
-    /// The data in its volume at the last count, which may be hours ago.
+    /// The data in the volume at the last count, which may be hours old.
     pub disk_bytes: Option<u64>,
     /// The volume at that count, as [`crate::EngineRequest::MeasureVolume`] gives it.
     #[serde(default)]
     pub volume_bytes: Option<u64>,
-    /// What its NICs have received.
+    /// The bytes received on all NICs.
     pub received_bytes: Option<u64>,
-    /// What its NICs have sent.
+    /// The bytes sent on all NICs.
     pub sent_bytes: Option<u64>,
 }
 

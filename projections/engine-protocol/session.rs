@@ -236,7 +236,7 @@ impl Frame {
     /// The frame with this kind and body; `None`: there is no such frame.
     pub fn from_parts(kind: u8, body: Vec<u8>) -> Option<Self> {
         Some(match (kind, body.as_slice()) {
-            _ if MAX_BODY < body.len() => return None,
+            _ if body.len() > MAX_BODY => return None,
             (0, _) => Self::Data(body),
             (1, _) => Self::Errors(body),
             (2, []) => Self::End,

@@ -380,7 +380,7 @@ pub(crate) fn action(event: &Event) -> &'static str {
                 Some((b"SSH", b"support/open")) => "support.open",
                 Some((b"SSH", b"support/sign-in")) => "support.sign-in",
                 Some((b"SSH", b"support/close")) => "support.close",
-                _ if 400 <= noted.status => "request.refuse",
+                _ if noted.status >= 400 => "request.refuse",
                 Some((b"POST", b"/one-time-passwords")) => ONE_TIME_PASSWORD,
                 _ => usual,
             }

@@ -187,7 +187,7 @@ fn servers_text(servers: &[&Subject]) -> String {
         left -= names.len();
         (!names.is_empty()).then(|| format!("{} ({customer})", names.join(", ")))
     }));
-    if MAX_NAMED_SERVERS < servers.len() { groups.push("and more".to_owned()); }
+    if servers.len() > MAX_NAMED_SERVERS { groups.push("and more".to_owned()); }
     let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
     let customers = by_customer.keys().filter(|customer| **customer != SYSTEM).count();

@@ -347,7 +347,7 @@ impl Penalties {
     }
 
     fn add(&mut self, source: IpNet, penalty: Penalty) {
-        let is_full = MAX_PENALTIES <= self.by_source.len();
+        let is_full = self.by_source.len() >= MAX_PENALTIES;
         match self.by_source.get_mut(&source) {
             Some(held) => {
                 let since = held.since;

@@ -98,7 +98,7 @@ impl LicenseFile {
     /// Finds the licence in a file, which may have other text around it.
     pub fn read(bytes: &[u8]) -> Result<Self, LicenseRefused> {
         let wrong = |why: String| Err(LicenseRefused::NoFile(why));
-        if MAX_FILE_BYTES < bytes.len() {
+        if bytes.len() > MAX_FILE_BYTES {
             return wrong(format!("it has more than {MAX_FILE_BYTES} bytes"));
         }
         let text = kept(bytes);

@@ -100,7 +100,7 @@ impl<T: Listed> NetworkList<T> {
         let length = network.prefix_len();
         let lengths = self.lengths_mut(network);
         match lengths.get_mut(&length) {
-            Some(count) if 1 < *count => *count -= 1,
+            Some(count) if *count > 1 => *count -= 1,
             Some(_) | None => drop(lengths.remove(&length)),
         }
         Some(value)

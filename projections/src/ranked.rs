@@ -36,7 +36,7 @@ impl<T: Ord + Copy> Ranked<T> {
         let Err(place) = chunk.binary_search(&item) else { return };
         chunk.insert(place, item);
         self.len += 1;
-        if MAX_CHUNK < chunk.len() {
+        if chunk.len() > MAX_CHUNK {
             let upper = chunk.split_off(MAX_CHUNK / 2);
             self.chunks.insert(number + 1, upper);
         }

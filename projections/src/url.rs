@@ -63,7 +63,7 @@ pub fn without_keys_of(url: &str, text: &str) -> String {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let path = rest.find(['/', '?', '#']).and_then(|start| rest.get(start..)).unwrap_or_default();
     let words = path.split(['/', '?', '#', '&', '=']);
-    let keys = [path].into_iter().chain(words).filter(|word| SHORTEST_KEY <= word.len());
+    let keys = [path].into_iter().chain(words).filter(|word| word.len() >= SHORTEST_KEY);
     keys.fold(text.to_owned(), |text, key| text.replace(key, "***"))
 }
 

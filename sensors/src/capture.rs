@@ -172,7 +172,7 @@ impl LiveCapture {
                 self.count += 1;
                 let mut start = frame(&packet, self.link, self.count);
                 self.pace.note(start.at);
-                if LONG_FROM <= start.original_length && !is_marked(&start) {
+                if start.original_length >= LONG_FROM && !is_marked(&start) {
                     let read = || {
                         let packet = self.long.next_packet().ok()?;
                         Some(frame(&packet, self.link, 0).into())

@@ -84,7 +84,7 @@ impl Countries {
     /// Reads a database from the bytes of its file.
     pub fn read(bytes: &[u8]) -> Result<Self, CountriesError> {
         let size = bytes.len();
-        if MAX_COUNTRIES_BYTES < size {
+        if size > MAX_COUNTRIES_BYTES {
             return Err(CountriesError::TooLarge { size });
         }
         let reader = Reader::from_source(bytes).map_err(CountriesError::Unreadable)?;
@@ -110,7 +110,7 @@ impl Countries {
         tree.each_v4(|Part { record, first, .. }| v4.push(first, country(record, ipv4(first).into())))?;
         tree.each_v6(|Part { record, first, open }| {
             let is_alias = record < nodes;
-            if is_alias && u32::BITS <= open && aliases.len() < MAX_ALIASES {
+            if is_alias && open >= u32::BITS && aliases.len() < MAX_ALIASES {
                 aliases.push((first, open));
             }
             v6.push(first, if is_alias { None } else { country(record, Ipv6Addr::from_bits(first).into()) });

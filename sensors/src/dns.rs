@@ -72,7 +72,7 @@ impl<'a> Name<'a> {
     pub fn labels(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let mut rest = self.0;
         std::iter::from_fn(move || {
-            let (length, after) = rest.split_first().filter(|(length, _)| 0 < **length)?;
+            let (length, after) = rest.split_first().filter(|(length, _)| **length > 0)?;
             let (label, after) = after.split_at_checked(usize::from(*length))?;
             rest = after;
             Some(label)
@@ -83,7 +83,7 @@ impl<'a> Name<'a> {
     pub fn suffix(&self, count: usize) -> Self {
         let mut skip = self.labels().count().saturating_sub(count);
         let mut rest = self.0;
-        while 0 < skip
+        while skip > 0
             && let Some((length, after)) = rest.split_first()
             && let Some(after) = after.get(usize::from(*length)..)
         {
@@ -135,7 +135,7 @@ fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), Pa
     loop {
         let label = usize::from(*bytes.get(length).ok_or(short)?);
         // Two high bits mark a pointer or an obsolete label type (RFC 6891, 5).
-        if 63 < label || MAX_NAME < length + 1 + label {
+        if label > 63 || length + 1 + label > MAX_NAME {
             return Err(ParseError::Name(HEADER + length));
         }
         length += 1 + label;

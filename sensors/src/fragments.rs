@@ -126,7 +126,7 @@ impl Fragments {
 
     /// Adds a fragment. Returns the packet if it is now complete.
     pub(crate) fn add(&mut self, fragment: &Fragment<'_>, now: Timestamp) -> Option<Whole> {
-        self.drop_oldest(|partial, _| TIMEOUT <= now.since(partial.began));
+        self.drop_oldest(|partial, _| now.since(partial.began) >= TIMEOUT);
         let Fragment { source, destination, protocol, identification, bytes, tunnel, .. } = *fragment;
         let name = (source, destination, protocol, identification, tunnel);
         self.count(name);
@@ -143,8 +143,8 @@ impl Fragments {
                 return Some(Whole { source, destination, protocol, bytes, tunnel });
             }
             Added::Contradictory => self.lose(&name),
-            Added::Incomplete if MAX_BYTES < self.bytes + bytes.len() => {
-                self.drop_oldest(|_, held| MAX_BYTES < held);
+            Added::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
+                self.drop_oldest(|_, held| held > MAX_BYTES);
             }
             Added::Incomplete => {}
         }
@@ -158,14 +158,14 @@ impl Fragments {
         sender.packets.retain(|(known, _)| *known != name);
         sender.packets.push((name, sender.fragments));
         if let Some((earliest, number)) = sender.packets.first().copied()
-            && MAX_DISTANCE <= sender.fragments.wrapping_sub(number)
+            && sender.fragments.wrapping_sub(number) >= MAX_DISTANCE
         {
             self.lose(&earliest);
         }
     }
 
     fn begin(&mut self, name: Name, now: Timestamp) {
-        if MAX_UNDER_WAY <= self.under_way.len()
+        if self.under_way.len() >= MAX_UNDER_WAY
             && let Some(oldest) = self.under_way.oldest().map(|(name, _)| *name)
         {
             self.lose(&oldest);
@@ -212,7 +212,7 @@ impl Partial {
         let begin = fragment.offset;
         let end = fragment.offset.saturating_add(bytes.len());
         let contradicts = (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
-        if contradicts || begin == end || MAX_LENGTH < end {
+        if contradicts || begin == end || end > MAX_LENGTH {
             return Added::Contradictory;
         }
         self.length = self.length.max(end);

@@ -334,7 +334,7 @@ proptest::proptest! {
         let frame = Frame { at: log_format::time::Timestamp::ZERO, link, bytes, original_length: 0, number: 1 };
         match usual(&frame) {
             Some(datagram) => proptest::prop_assert_eq!(decode(&frame), (Packet::Udp(datagram), None)),
-            None => proptest::prop_assert!(!edits.is_empty() || 6 < cut),
+            None => proptest::prop_assert!(!edits.is_empty() || cut > 6),
         }
     }
 }

@@ -382,7 +382,7 @@ impl NonceEcho {
 
 /// Whether a tag repeats one of these fields of the request, or a part of it.
 pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
-    let is_in = |part: &[u8], whole: &[u8]| part == whole || (MIN_REPEATED <= part.len() && contains(whole, part));
+    let is_in = |part: &[u8], whole: &[u8]| part == whole || (part.len() >= MIN_REPEATED && contains(whole, part));
     fields.into_iter().any(|field| is_in(tag, field) || is_in(field, tag))
 }
 
@@ -393,9 +393,9 @@ pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
 pub(crate) fn nonce_follows(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
     fields.into_iter().any(|field| {
         if nonce.len() <= field.len() {
-            MIN_REPEATED <= nonce.len() && contains(field, nonce)
+            nonce.len() >= MIN_REPEATED && contains(field, nonce)
         } else {
-            MIN_REPEATED <= field.len() && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
+            field.len() >= MIN_REPEATED && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
         }
     })
 }

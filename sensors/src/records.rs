@@ -92,7 +92,7 @@ impl<R: Read> Records<R> {
         let captured = captured as usize;
         let nanos = u64::from(fraction) * self.unit;
         // Releases of libpcap differ in whether these numbers have a sign.
-        if self.longest < captured || i32::try_from(seconds).is_err() || SECOND <= nanos {
+        if self.longest < captured || i32::try_from(seconds).is_err() || nanos >= SECOND {
             return None;
         }
         let length = RECORD_HEADER + captured;

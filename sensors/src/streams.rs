@@ -463,7 +463,7 @@ impl Streams {
 
     fn unsettled_insert(&mut self, ends: &Ends, connection: Connection) {
         self.half_open.remove(ends);
-        if MAX_UNSETTLED <= self.unsettled.len() {
+        if self.unsettled.len() >= MAX_UNSETTLED {
             self.lost += u64::from(self.remove_oldest_unsettled());
         }
         self.unsettled_bytes += connection.held();
@@ -475,11 +475,11 @@ impl Streams {
         let Some(connection) = self.unsettled.get(ends) else { return };
         let source = source_of(end(ends, connection.client).0);
         let share = self.shares.get(&source).map_or(0, |share| share.connections);
-        if MAX_SETTLED_OF_A_SOURCE <= share {
+        if share >= MAX_SETTLED_OF_A_SOURCE {
             return;
         }
         let Some(mut connection) = self.unsettled.remove(ends) else { return };
-        if MAX_SETTLED <= self.settled.len() {
+        if self.settled.len() >= MAX_SETTLED {
             let oldest = self.settled.oldest().map(|(oldest, _)| *oldest);
             self.lost += u64::from(oldest.is_some_and(|oldest| self.remove(&oldest)));
         }
@@ -542,20 +542,20 @@ impl Streams {
         let source = source_of(end(ends, connection.client).0);
         let is_settled = connection.is_settled;
         let share = self.shares.get(&source).map_or(0, |share| share.bytes);
-        if is_settled && MAX_BYTES_OF_A_SOURCE < share {
+        if is_settled && share > MAX_BYTES_OF_A_SOURCE {
             if let Some(connection) = self.settled.get_mut(ends) {
                 connection.clear_buffers();
             }
             self.count_bytes(ends, before);
             self.lost += 1;
         }
-        while MAX_SETTLED_BYTES < self.settled_bytes
+        while self.settled_bytes > MAX_SETTLED_BYTES
             && let Some(oldest) = self.settled.oldest().map(|(oldest, _)| *oldest)
             && oldest != *ends
         {
             self.lost += u64::from(self.remove(&oldest));
         }
-        while MAX_UNSETTLED_BYTES < self.unsettled_bytes
+        while self.unsettled_bytes > MAX_UNSETTLED_BYTES
             && self.unsettled.oldest().is_some_and(|(oldest, _)| oldest != ends)
         {
             self.lost += u64::from(self.remove_oldest_unsettled());

@@ -237,7 +237,7 @@ fn memory_is_bounded() {
         streams.add(&Segment { source, ..segment(1, ACK, half) });
     }
     assert!(streams.unsettled_bytes <= MAX_UNSETTLED_BYTES && streams.unsettled.len() <= MAX_UNSETTLED);
-    assert!(0 < streams.lost());
+    assert!(streams.lost() > 0);
     for number in 0..100_000_u32 {
         streams.add(&Segment { source: IpAddr::from(number.to_be_bytes()), ..segment(1, SYN, b"") });
     }

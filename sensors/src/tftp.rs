@@ -94,7 +94,7 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
 
 fn read_request(bytes: &[u8], is_write: bool) -> Result<Packet<'_>, ParseError> {
     let bytes = bytes.get(..MAX_REQUEST - 2).unwrap_or(bytes);
-    let end = bytes.iter().position(|byte| *byte == 0).filter(|end| 0 < *end).ok_or(ParseError::Name)?;
+    let end = bytes.iter().position(|byte| *byte == 0).filter(|end| *end > 0).ok_or(ParseError::Name)?;
     let name = bytes.get(..end).ok_or(ParseError::Name)?;
     // Servers refuse a request without a mode, but its name still counts.
     let mode = bytes.get(end + 1..).and_then(|rest| rest.split(|byte| *byte == 0).next());

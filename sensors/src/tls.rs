@@ -100,20 +100,20 @@ impl Records {
     fn read_header(&mut self) {
         let [kind, major, _, high, low, first] = self.header;
         let length = usize::from(u16::from_be_bytes([high, low]));
-        let wanted = if self.held < 5 || 0 < length { 6 } else { 5 };
+        let wanted = if self.held < 5 || length > 0 { 6 } else { 5 };
         if self.held < wanted {
             return;
         }
         self.held = 0;
         self.left = length.saturating_sub(1);
-        self.is_broken = major != 3 || MAX_RECORD < length;
+        self.is_broken = major != 3 || length > MAX_RECORD;
         match kind {
-            HANDSHAKE if first == 1 && MIN_CLIENT_HELLO <= length => {}
+            HANDSHAKE if first == 1 && length >= MIN_CLIENT_HELLO => {}
             HANDSHAKE => self.has_other_handshakes = true,
             ALERT => self.has_fatal_alert |= first == 2 && length == 2 && !self.has_encrypted,
             APPLICATION_DATA => {
                 self.has_data |=
-                    self.has_other_handshakes || self.has_encrypted && MAX_ENCRYPTED_ALERT < length;
+                    self.has_other_handshakes || self.has_encrypted && length > MAX_ENCRYPTED_ALERT;
                 self.has_encrypted = true;
             }
             CHANGE_CIPHER_SPEC | HEARTBEAT => {}

@@ -138,7 +138,7 @@ impl Transactions {
         let mut is_registered = false;
         if let Some(other) = known {
             let before = other.attempt;
-            let is_waiting = 0 < other.pending;
+            let is_waiting = other.pending > 0;
             started = other.started.max(now);
             is_registered = other.is_registered;
             let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);

@@ -168,7 +168,7 @@ impl Deframer {
                 }
                 _ => 2,
             };
-            if 2 <= self.held && wanted <= self.held {
+            if self.held >= 2 && wanted <= self.held {
                 self.held = 0;
                 return Some(self.check(wanted));
             }

@@ -65,7 +65,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let steps = draw(seed);
     let verdict = judge(&steps);
     for check in verdict.findings.keys().copied() {
-        if MOST_SHOWN < *lock().findings.entry(check).and_modify(|seeds| *seeds += 1).or_insert(1) {
+        if *lock().findings.entry(check).and_modify(|seeds| *seeds += 1).or_insert(1) > MOST_SHOWN {
             continue;
         }
         let steps = if arguments.whole { steps.clone() } else { shrink(steps.clone(), check) };

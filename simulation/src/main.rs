@@ -230,7 +230,7 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
         }
     }
     for seed in seeds.clone() {
-        if 0 < failed && !arguments.keep_going {
+        if failed > 0 && !arguments.keep_going {
             break;
         }
         let echo = (!arguments.keep_going).then(|| Box::new(|line: &str| println!("{line}")) as Echo);

@@ -34,14 +34,14 @@ fn clusters_hold_through_faults_and_come_to_rest() {
     let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
     let sum = |of: fn(&Counters) -> u64| reports.iter().map(|report| of(&report.counters)).sum::<u64>();
     // Without faults, the simulator would find nothing.
-    assert!(12 < sum(|counters| counters.crashes), "{reports:?}");
-    assert!(120 < sum(|counters| counters.committed), "{reports:?}");
-    assert!(40 < sum(|counters| counters.rejected), "{reports:?}");
-    assert!(12 < sum(|counters| counters.asked_again), "{reports:?}");
-    assert!(1_200 < sum(|counters| counters.entries), "{reports:?}");
-    assert!(120 < sum(|counters| counters.erased), "{reports:?}");
-    assert!(12 < sum(|counters| counters.spoiled), "{reports:?}");
-    assert!(2 < sum(|counters| counters.servers.done), "{reports:?}");
+    assert!(sum(|counters| counters.crashes) > 12, "{reports:?}");
+    assert!(sum(|counters| counters.committed) > 120, "{reports:?}");
+    assert!(sum(|counters| counters.rejected) > 40, "{reports:?}");
+    assert!(sum(|counters| counters.asked_again) > 12, "{reports:?}");
+    assert!(sum(|counters| counters.entries) > 1_200, "{reports:?}");
+    assert!(sum(|counters| counters.erased) > 120, "{reports:?}");
+    assert!(sum(|counters| counters.spoiled) > 12, "{reports:?}");
+    assert!(sum(|counters| counters.servers.done) > 2, "{reports:?}");
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn every_command_is_drawn_or_excused() {
         accepted.extend(verdict.accepted);
         forecasts += verdict.forecasts;
     }
-    assert!(0 < forecasts, "no forecast was judged");
+    assert!(forecasts > 0, "no forecast was judged");
     let unexcused = COMMANDS.iter().filter(|(_, exemption)| exemption.is_none()).map(|(name, _)| *name);
     let missing = Vec::from_iter(unexcused.filter(|name| !accepted.contains(name)));
     assert!(missing.is_empty(), "no step makes a cluster accept {missing:?}");

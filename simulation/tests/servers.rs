@@ -6,7 +6,7 @@ use simulation::{EngineDefect, Work, matrix, run_servers, scenarios, shared_matr
 fn every_task_ends_done_or_undone_whatever_is_killed() {
     let kinds = matrix(1).unwrap_or_else(|violation| panic!("{violation}"));
     assert_eq!(kinds.len(), 21);
-    assert!(kinds.values().all(|work| 0 < work.done && 0 < work.undone && 0 < work.kills), "{kinds:?}");
+    assert!(kinds.values().all(|work| work.done > 0 && work.undone > 0 && work.kills > 0), "{kinds:?}");
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn servers_hold_through_faults_and_come_to_rest() {
         );
     }
     assert!(
-        15 < sum.moves && 20 < sum.takeovers && 3 < sum.lapses && 0 < sum.failovers && 100 < sum.undone,
+        sum.moves > 15 && sum.takeovers > 20 && sum.lapses > 3 && sum.failovers > 0 && sum.undone > 100,
         "{sum:?}"
     );
 }

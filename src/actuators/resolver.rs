@@ -98,7 +98,7 @@ impl Cache {
     fn put(&mut self, name: String, addresses: Vec<IpAddr>, now: Instant) {
         self.0.insert(name, Answer { addresses, at: now, fresh_for: FRESH });
         let oldest = self.0.iter().min_by_key(|(_, answer)| answer.at).map(|(name, _)| name.clone());
-        if MAX_NAMES < self.0.len() && let Some(oldest) = oldest {
+        if self.0.len() > MAX_NAMES && let Some(oldest) = oldest {
             self.0.remove(&oldest);
         }
     }

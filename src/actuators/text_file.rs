@@ -52,7 +52,7 @@ fn pem_text(bytes: &[u8]) -> io::Result<String> {
 fn bytes_of(input: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     input.take(LARGEST + 1).read_to_end(&mut bytes)?;
-    if LARGEST < bytes.len() as u64 {
+    if bytes.len() as u64 > LARGEST {
         return Err(invalid(format!("it has more than {} MiB", LARGEST >> 20)));
     }
     Ok(bytes)

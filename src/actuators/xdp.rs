@@ -135,7 +135,7 @@ impl fmt::Display for FastPathState {
                 Attachment::Refused { reason } => write!(f, "none on {device} ({reason})")?,
             }
         }
-        if 0 < *without_room {
+        if *without_room > 0 {
             write!(f, "; no room for {without_room}, which nftables drops")?;
         }
         Ok(())

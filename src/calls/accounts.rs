@@ -51,7 +51,7 @@ pub struct Accounts {
 impl Accounts {
     /// Takes over the phones that the host knows, including those from before its start.
     pub fn know(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
-        if MAX_PHONES / 2 < self.phones.len() {
+        if self.phones.len() > MAX_PHONES / 2 {
             self.phones.clear();
         }
         self.phones.extend(phones.take(MAX_PHONES));
@@ -141,7 +141,7 @@ impl Accounts {
     /// The accounts that fail, those of unknown sources last. An unknown source that tries many
     /// accounts is left out.
     pub fn failing(&self, now: Timestamp) -> Vec<FailingAccount> {
-        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| FOLLOW_UP_TIMEOUT <= now.since(attempts.since)));
+        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| now.since(attempts.since) >= FOLLOW_UP_TIMEOUT));
         if open.is_empty() {
             return Vec::new();
         }
@@ -175,10 +175,10 @@ impl Accounts {
 impl Attempts {
     fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
         // After refusals, silence is mostly caused by a block, and the cause is still the password.
-        if WITHOUT_SEQUEL <= self.unanswered && self.refusals == 0 {
+        if self.unanswered >= WITHOUT_SEQUEL && self.refusals == 0 {
             return Some((None, self.unanswered, AccountFailure::NoResponse));
         }
-        if WITHOUT_SEQUEL <= self.challenges {
+        if self.challenges >= WITHOUT_SEQUEL {
             return Some((Some(401), self.challenges, AccountFailure::NoPassword));
         }
         let cause = match self.refusal {
@@ -190,6 +190,6 @@ impl Attempts {
             (500..600, _) => AccountFailure::ServerError,
             _ => AccountFailure::Refused,
         };
-        (0 < self.refusals).then_some((Some(self.refusal.0), self.refusals, cause))
+        (self.refusals > 0).then_some((Some(self.refusal.0), self.refusals, cause))
     }
 }

@@ -101,7 +101,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
         call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|direction| (index, leg, direction)));
     let bad = Vec::from_iter(
         directions
-            .filter(|(.., (timeline, _))| MIN_PACKETS <= timeline.packets && timeline.grade.is_bad(timeline.worst_degradation(), trip)),
+            .filter(|(.., (timeline, _))| timeline.packets >= MIN_PACKETS && timeline.grade.is_bad(timeline.worst_degradation(), trip)),
     );
     let harmed = bad.iter().filter(|(.., (timeline, _))| cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation()));
     let traces =
@@ -208,7 +208,7 @@ fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
     let time = |micros: u64, percent| Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100);
     let causes = [
         (ServerStrain::Throttling, time(pressure.throttled, THROTTLED_PERCENT)),
-        (ServerStrain::FullBuffers, Some(pressure.buffer_drops).filter(|drops| 0 < *drops)),
+        (ServerStrain::FullBuffers, Some(pressure.buffer_drops).filter(|drops| *drops > 0)),
         (ServerStrain::MemoryPressure, time(pressure.memory_pressure, WAITING_PERCENT)),
         (ServerStrain::Steal, time(pressure.steal, WAITING_PERCENT)),
         (ServerStrain::CpuPressure, time(pressure.cpu_pressure, WAITING_PERCENT)),

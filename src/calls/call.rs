@@ -130,7 +130,7 @@ impl Call {
         self.legs.iter().all(|leg| match leg.ended {
             // A person may have to type the password.
             Some((at, _)) => (if leg.is_challenged() { TIMEOUTS[0] } else { AFTERMATH }) <= now.since(at),
-            None if leg.answered.is_some() && self.is_bypassed => BYPASSED_TIMEOUT <= now.since(self.active),
+            None if leg.answered.is_some() && self.is_bypassed => now.since(self.active) >= BYPASSED_TIMEOUT,
             None if leg.answered.is_some() => TIMEOUTS[2] <= now.since(self.active),
             None if leg.has_response && !has_caller_gone => TIMEOUTS[1] <= now.since(self.active),
             None => TIMEOUTS[0] <= now.since(self.active),
@@ -155,7 +155,7 @@ impl Call {
     /// Whether it is certain that a leg's peer is a phone, or a carrier. A file with one leg may
     /// show the system's own side of a trunk.
     pub(crate) fn is_side_known(&self, leg: &Leg) -> bool {
-        leg.is_side_known() && (leg.is_phone || !self.is_system_assumed || 1 < self.legs.len())
+        leg.is_side_known() && (leg.is_phone || !self.is_system_assumed || self.legs.len() > 1)
     }
 
     /// The legs on which people have talked, with their positions.
@@ -175,7 +175,7 @@ impl Call {
     /// The MOS of the worst stretch of any direction.
     fn mos(&self) -> Option<f64> {
         let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
-        let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
+        let heard = directions.filter(|(timeline, _)| timeline.packets >= MIN_PACKETS);
         heard.map(|(timeline, _)| timeline.grade.mos(timeline.worst_degradation(), self.round_trip_ms())).reduce(f64::min)
     }
 
@@ -293,5 +293,5 @@ fn trunk(leg: &Leg) -> String {
 
 fn is_same_number(one: &str, other: &str) -> bool {
     let same = one.bytes().rev().zip(other.bytes().rev()).take_while(|(a, b)| a == b && a.is_ascii_digit());
-    (one == other && !one.is_empty()) || SAME_DIGITS <= same.count()
+    (one == other && !one.is_empty()) || same.count() >= SAME_DIGITS
 }

@@ -41,10 +41,10 @@ pub struct CapturedCalls {
 impl CapturedCalls {
     /// Takes a datagram or a message. Returns the calls that were over before it.
     pub fn take(&mut self, (hop, bytes): Tapped<'_>) -> Vec<CallRecord> {
-        let is_due = READ_EVERY <= hop.at.since(self.read_at).max(self.read_at.since(hop.at));
+        let is_due = hop.at.since(self.read_at).max(self.read_at.since(hop.at)) >= READ_EVERY;
         let mut ended = if is_due { self.read(hop.at) } else { Vec::new() };
         // A pause in the capture gets a reading of its own.
-        if READ_EVERY <= hop.at.since(std::mem::replace(&mut self.now, hop.at)) {
+        if hop.at.since(std::mem::replace(&mut self.now, hop.at)) >= READ_EVERY {
             ended.extend(self.read(hop.at));
         }
         let id = |ssrc| StreamId { source: hop.peer, destination: hop.system, ssrc };
@@ -52,7 +52,7 @@ impl CapturedCalls {
             if self.counters.len() < MAX_STREAMS || self.counters.contains_key(&id(header.ssrc)) {
                 let counter = self.counters.entry(id(header.ssrc)).or_default();
                 counter.count(&header, micros(hop.at));
-                self.has_audio |= MIN_PACKETS <= counter.counts.packets.into();
+                self.has_audio |= counter.counts.packets.into() >= MIN_PACKETS;
             } else {
                 self.skipped += 1;
             }

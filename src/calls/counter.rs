@@ -60,14 +60,14 @@ impl Counter {
         counts.last = now;
         counts.sequence = Some(self.sequence);
         if self.stamp.is_some()
-            && FIRST_DYNAMIC <= kind
+            && kind >= FIRST_DYNAMIC
             && kind != counts.payload_type
             && [4, 8, 14, 20].contains(&header.payload_bytes)
         {
             return;
         }
         let before = self.stamp.replace((header.stamp, now));
-        if !is_noise && kind != counts.payload_type && FIRST_DYNAMIC <= kind.max(counts.payload_type) {
+        if !is_noise && kind != counts.payload_type && kind.max(counts.payload_type) >= FIRST_DYNAMIC {
             for timing in counts.timings.iter_mut() { timing.most_jitter = 0; }
             self.running = Default::default();
         } else if let Some((stamp, at)) = before {
@@ -99,12 +99,12 @@ impl Counter {
             return self.seen |= 1 << behind;
         }
         let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * SHORTEST_MICROS;
-        if is_first || MAX_DROPOUT <= ahead || (MAX_MISORDER < ahead && is_too_soon) {
+        if is_first || ahead >= MAX_DROPOUT || (ahead > MAX_MISORDER && is_too_soon) {
             ahead = 1;
             self.seen = 0;
         }
         counts.expected = counts.expected.saturating_add(ahead);
-        counts.bursts = counts.bursts.saturating_add((1 < ahead).into());
+        counts.bursts = counts.bursts.saturating_add((ahead > 1).into());
         self.sequence = sequence;
         self.seen = self.seen.unbounded_shl(ahead) | 1;
     }
@@ -120,10 +120,10 @@ fn count_timing(timing: &mut Timing, (jitter, delay): &mut (u32, u32), change: i
     timing.variation += u64::from(size.min(MAX_VARIATION_MICROS));
     if size < STEADY_MICROS {
         *delay /= 2;
-    } else if 0 < change {
+    } else if change > 0 {
         *delay = delay.saturating_add(size);
     } else {
-        timing.late = timing.late.saturating_add((BUFFER_MICROS < *delay).into());
+        timing.late = timing.late.saturating_add((*delay > BUFFER_MICROS).into());
         *delay = delay.saturating_sub(size);
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp
         return Some(CallFailure { code, leg, by_peer, status });
     }
     let is_mute =
-        |leg: &Leg| !leg.has_response && now.is_none_or(|now| RESPONDS_WITHIN <= now.since(leg.hop.at));
+        |leg: &Leg| !leg.has_response && now.is_none_or(|now| now.since(leg.hop.at) >= RESPONDS_WITHIN);
     let is_refused = |leg: &Leg| leg.is_refused() && (now.is_none() || !leg.is_challenged());
     let failure = |(index, leg): (usize, &Leg)| {
         let (code, status) =

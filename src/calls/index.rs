@@ -65,10 +65,10 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
 fn arriving_mos(leg: &CallLeg) -> Option<f64> {
     let has_stopped = leg.timeline.iter().any(|stretch| {
         let seconds = u64::from(stretch.until_second.saturating_sub(stretch.from_second));
-        stretch.inbound && stretch.state == AudioState::Missing && STRETCH.as_secs() <= seconds
+        stretch.inbound && stretch.state == AudioState::Missing && seconds >= STRETCH.as_secs()
     });
     let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets)?;
-    (!has_stopped && MIN_PACKETS <= u64::from(arrived.packets)).then_some(arrived.mos)
+    (!has_stopped && u64::from(arrived.packets) >= MIN_PACKETS).then_some(arrived.mos)
 }
 
 /// The keys of a call. A first record has no keys that its last one could lack, and counts in no
@@ -98,7 +98,7 @@ pub(crate) fn is_last(keys: &str) -> bool {
 
 pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
     let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else { return None };
-    let mos = key.get(4..7)?.parse::<u16>().ok().filter(|mos| 0 < *mos).map(|mos| f64::from(mos) / 100.0);
+    let mos = key.get(4..7)?.parse::<u16>().ok().filter(|mos| *mos > 0).map(|mos| f64::from(mos) / 100.0);
     let failed = (failed == b'1').into();
     let bad = (bad == b'1').into();
     let measured = mos.is_some().into();
@@ -180,7 +180,7 @@ fn digits(typed: &str) -> String {
         _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => typed.to_owned(),
         ..FULL_NUMBER => digits,
         // The code of a country has up to three digits, and a national call leaves it out.
-        length if typed.starts_with('+') && FULL_NUMBER + 3 < length => digits.chars().skip(3).collect(),
+        length if typed.starts_with('+') && length > FULL_NUMBER + 3 => digits.chars().skip(3).collect(),
         _ => digits.trim_start_matches('0').to_owned(),
     }
 }

@@ -85,7 +85,7 @@ impl Ledger {
         if !signal.diverted_to.is_empty() && self.accounts.of(signal.hop.peer, "").is_none() {
             self.diversions.take(&signal);
         }
-        if MAX_OPEN_LEGS <= self.open_legs {
+        if self.open_legs >= MAX_OPEN_LEGS {
             self.make_room();
         }
         if let Some(account) = self.follow(&signal) {
@@ -99,8 +99,8 @@ impl Ledger {
 
     fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
         let (order, times) = &mut self.recent;
-        let is_full = MAX_RECENT <= order.len();
-        let old = order.iter().take_while(|(_, at)| RECENT_FOR < hop.at.since(*at)).count();
+        let is_full = order.len() >= MAX_RECENT;
+        let old = order.iter().take_while(|(_, at)| hop.at.since(*at) > RECENT_FOR).count();
         for (sum, _) in order.drain(..old.max(is_full.into())) { times.remove(&sum); }
         let sum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
         order.push_back((sum, hop.at));
@@ -200,7 +200,7 @@ impl Ledger {
         self.accounts.forget_old(now);
         self.close(|call| call.is_over(now));
         for call in self.calls.values_mut() {
-            if !call.is_announced && ANNOUNCED_AFTER <= now.since(call.began) && !call.has_ended() {
+            if !call.is_announced && now.since(call.began) >= ANNOUNCED_AFTER && !call.has_ended() {
                 call.is_announced = true;
                 self.pending_records.announced.push(call.record(None));
             }
@@ -225,7 +225,7 @@ impl Ledger {
 /// Keeps the open calls of all systems of a host within one bound.
 pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
-    while MAX_LEGS_OF_A_HOST < ledgers.iter().map(|ledger| ledger.open_legs).sum() {
+    while ledgers.iter().map(|ledger| ledger.open_legs).sum() > MAX_LEGS_OF_A_HOST {
         if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) { largest.make_room(); }
     }
 }

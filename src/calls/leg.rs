@@ -163,7 +163,7 @@ impl Leg {
                     self.answered = Some(at);
                     self.ended = None;
                     self.answer = (signal.cseq, is_peers, 1);
-                } else if 300 <= status {
+                } else if status >= 300 {
                     self.status = Some(status);
                     self.ended = self.ended.or(Some((at, is_peers)));
                 }
@@ -214,14 +214,14 @@ impl Leg {
                     let is_repeated = last_cseq == cseq && was_peers == is_peers;
                     let times = if is_repeated { times.saturating_add(1) } else { 1 };
                     self.answer = (cseq, is_peers, times);
-                    if UNACKNOWLEDGED <= times {
+                    if times >= UNACKNOWLEDGED {
                         self.fault = Some((CallFailureCode::NoAcknowledgement, !is_peers, None));
                     }
                 }
             }
             ("BYE", None) => {
                 let gave_up = |(_, candidate, since): (u32, bool, Timestamp)| {
-                    candidate == is_peers && NO_RESPONSE <= at.since(since)
+                    candidate == is_peers && at.since(since) >= NO_RESPONSE
                 };
                 let cause =
                     signal.reason.filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
@@ -252,7 +252,7 @@ impl Leg {
     /// Whether it is certain that the peer is a phone, or a carrier. Without an account, only a
     /// whole telephone number distinguishes a carrier from an unknown phone.
     pub(crate) fn is_side_known(&self) -> bool {
-        let is_full = |number: &str| FULL_NUMBER <= number.bytes().filter(u8::is_ascii_digit).count();
+        let is_full = |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER;
         let [from, to, _] = &self.numbers;
         let is_withheld = self.is_inbound && !from.contains(|candidate: char| candidate.is_ascii_digit());
         self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))

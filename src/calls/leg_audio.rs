@@ -115,7 +115,7 @@ impl LegAudio {
 
     pub(crate) fn arrives_troubled(&self) -> bool {
         let is_troubled =
-            |degradation: Degradation| TROUBLE_PERCENT <= degradation.missed_percent() || TROUBLE_JITTER_MS <= degradation.jitter_ms;
+            |degradation: Degradation| degradation.missed_percent() >= TROUBLE_PERCENT || degradation.jitter_ms >= TROUBLE_JITTER_MS;
         self.arriving.has_flowed && is_troubled(self.arriving.degradation())
     }
 

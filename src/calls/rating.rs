@@ -121,7 +121,7 @@ impl Grade {
     }
 
     pub(crate) fn is_bad(self, degradation: Degradation, round_trip_ms: f64) -> bool {
-        BAD_BELOW < (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms))).round()
+        (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms))).round() > BAD_BELOW
     }
 }
 

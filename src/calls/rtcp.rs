@@ -107,6 +107,6 @@ impl Reports {
     }
 
     pub(crate) fn loss_percent(&self) -> Option<f64> {
-        (0 < self.loss.1).then(|| self.loss.0 as f64 / self.loss.1 as f64 / 2.56)
+        (self.loss.1 > 0).then(|| self.loss.0 as f64 / self.loss.1 as f64 / 2.56)
     }
 }

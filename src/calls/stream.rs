@@ -81,7 +81,7 @@ impl Stream {
             packets: now.packets.saturating_sub(before.packets).into(),
             expected: u64::from(now.expected.saturating_sub(before.expected)) + skipped,
             duplicates: now.duplicates.saturating_sub(before.duplicates).into(),
-            bursts: u64::from(now.bursts.saturating_sub(before.bursts)) + u64::from(0 < skipped),
+            bursts: u64::from(now.bursts.saturating_sub(before.bursts)) + u64::from(skipped > 0),
             late: later.late.saturating_sub(earlier.late).into(),
             variation: later.variation.saturating_sub(earlier.variation),
         };

@@ -16,7 +16,7 @@ pub fn rate_test_call(call: TestCall) -> TestCall {
         ..Tally::default()
     };
     let score = Grade::default().mos(tally.degradation(), 0.0);
-    TestCall { mos: (0 < packets).then(|| (score * 100.0).round() as u16), ..call }
+    TestCall { mos: (packets > 0).then(|| (score * 100.0).round() as u16), ..call }
 }
 
 #[cfg(test)]

@@ -165,7 +165,7 @@ impl Timeline {
         let current = std::mem::take(&mut self.current);
         let span = context.span;
         self.has_flowed = current.tally.packets != 0;
-        self.has_speech = SPEECH_PACKETS <= current.tally.packets && !self.is_in_silence;
+        self.has_speech = current.tally.packets >= SPEECH_PACKETS && !self.is_in_silence;
         if span.1 <= span.0 {
             return;
         }
@@ -201,7 +201,7 @@ impl Timeline {
         let from = if current.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
         remember(&mut self.recent, ((from, until), tally));
         let degradation = self.degradation();
-        let is_impaired = |tally: &Tally| IMPAIRED_PERCENT <= tally.degradation().percent();
+        let is_impaired = |tally: &Tally| tally.degradation().percent() >= IMPAIRED_PERCENT;
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
         if self.grade.cost(self.worst.degradation) < self.grade.cost(degradation) {
@@ -242,7 +242,7 @@ impl Timeline {
         let degradation_of =
             |(lost_percent, jitter_ms), weight| Degradation { lost_percent, jitter_ms, weight, ..Degradation::default() };
         let degradation = degradation_of((mean(|entry| entry.0), mean(|entry| entry.1)), time.div_duration_f64(STRETCH).min(1.0));
-        let is_impaired = |loss_and_jitter| IMPAIRED_PERCENT <= degradation_of(loss_and_jitter, 1.0).percent();
+        let is_impaired = |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).percent() >= IMPAIRED_PERCENT;
         let first = self.reports.iter().find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
         if self.worst_reported.degradation.percent() < degradation.percent() {
@@ -271,7 +271,7 @@ impl Timeline {
             Some(last) => last.span.1 = new.span.1,
             None => self.stretches.push(new),
         }
-        if MAX_STRETCHES < self.stretches.len() {
+        if self.stretches.len() > MAX_STRETCHES {
             self.drop_least();
         }
     }
@@ -280,7 +280,7 @@ impl Timeline {
     /// still change.
     fn drop_least(&mut self) {
         let is_fault =
-            |stretch: &Stretch| stretch.state == State::Bad || (!stretch.is_usable() && NEVER_HEARD <= stretch.length());
+            |stretch: &Stretch| stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD);
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
         let Some((index, _)) = settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length())) else { return };
         let least = self.stretches.remove(index);
@@ -319,7 +319,7 @@ impl Timeline {
 
 /// Adds something, and forgets what is older than a stretch.
 fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: (Span, T)) {
-    let old = recent.iter().take_while(|((_, until), _)| STRETCH <= new.0.1.since(*until)).count();
-    recent.drain(..old.max((MAX_RECENT <= recent.len()).into()));
+    let old = recent.iter().take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH).count();
+    recent.drain(..old.max((recent.len() >= MAX_RECENT).into()));
     recent.push_back(new);
 }

@@ -205,9 +205,9 @@ impl TollFraudDetector {
         self.was_restricted = policy.is_restricted;
         self.last_stop.clone_from(&policy.stop);
         self.dismissed_at = policy.dismissed_at;
-        if is_lifted || is_dismissed || MINUTE <= now.since(self.tidied_at) {
+        if is_lifted || is_dismissed || now.since(self.tidied_at) >= MINUTE {
             let seen_until = if is_lifted { now } else { policy.dismissed_at };
-            self.reported.take_if(|reported| reported.at <= seen_until || DAY <= now.since(reported.at));
+            self.reported.take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
             self.calls.retain(|_, TollCall { charge, .. }| match charge.ended {
                 None => seen_until < charge.began || policy.closed().has(charge.toll),
                 Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
@@ -314,7 +314,7 @@ impl TollFraudDetector {
     }
 
     fn add(&mut self, call: TollCall) -> Option<u64> {
-        if MAX_CALLS <= self.calls.len() {
+        if self.calls.len() >= MAX_CALLS {
             let oldest = *self.calls.keys().find(|number| !self.open.contains(number))?;
             self.remove(oldest);
         }
@@ -390,10 +390,10 @@ impl TollFraudDetector {
         let others =
             legs.filter(|leg| leg.ended.is_none() && !is_being_ended(leg)).map(|leg| &leg.dialog.contact);
         let is_number = |uri: &&String| {
-            MIN_DIGITS <= uri.bytes().take_while(|byte| *byte != b'@').filter(u8::is_ascii_digit).count()
+            uri.bytes().take_while(|byte| *byte != b'@').filter(u8::is_ascii_digit).count() >= MIN_DIGITS
         };
         let uris = BTreeSet::from_iter(others.filter(is_number).take(TollOrders::MAX).cloned());
-        if !uris.is_subset(&self.spared.0) || SPARED_EVERY <= now.since(self.spared.1) {
+        if !uris.is_subset(&self.spared.0) || now.since(self.spared.1) >= SPARED_EVERY {
             orders.spared = uris.iter().cloned().collect();
             self.spared = (uris, now);
         }
@@ -436,7 +436,7 @@ impl TollFraudDetector {
     /// Once the alert is over, only the destinations of the burst stay closed.
     fn narrower_stop(&self, policy: &TollPolicy, now: Timestamp) -> Option<TollStop> {
         let stop = policy.stop.as_ref().filter(|stop| stop.spared.is_some())?;
-        let has_expired = self.reported.is_none() && DAY <= now.since(stop.since);
+        let has_expired = self.reported.is_none() && now.since(stop.since) >= DAY;
         (has_expired || stop.since < policy.dismissed_at).then(|| TollStop { spared: None, ..stop.clone() })
     }
 }
@@ -476,7 +476,7 @@ impl TollCall {
 }
 
 fn is_to_carrier(leg: &Leg) -> bool {
-    !leg.is_inbound && !leg.is_phone && MIN_DIGITS <= leg.dialled().len()
+    !leg.is_inbound && !leg.is_phone && leg.dialled().len() >= MIN_DIGITS
 }
 
 /// The number that the system shows in a call.

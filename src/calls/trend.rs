@@ -37,10 +37,10 @@ impl Streak {
         self.bad = (self.bad << 1 | u8::from(is_bad)) & LAST_SIX;
         (self.good_in_a_row, self.last_bad) =
             if is_bad { (0, now) } else { (self.good_in_a_row.saturating_add(1), self.last_bad) };
-        if CALLS <= self.good_in_a_row {
+        if self.good_in_a_row >= CALLS {
             self.bad = 0;
             self.outcome = Outcome::Works;
-        } else if CALLS <= self.bad.count_ones() {
+        } else if self.bad.count_ones() >= CALLS {
             self.outcome = Outcome::Fails(CALLS);
         }
     }
@@ -67,9 +67,9 @@ impl Trend {
     /// Counts a call that has ended.
     pub fn add(&mut self, call: &CallRecord, now: Timestamp) {
         for (side, address, point) in index::shares(call) {
-            let is_to_blame = if side.is_some() { 0 < point.bad } else { call.blame == Some(Blame::Server) };
+            let is_to_blame = if side.is_some() { point.bad > 0 } else { call.blame == Some(Blame::Server) };
             let key = (side, address.to_owned());
-            if MAX_PEERS <= self.0.len() && !self.0.contains_key(&key) {
+            if self.0.len() >= MAX_PEERS && !self.0.contains_key(&key) {
                 continue;
             }
             let recent = self.0.entry(key).or_default();
@@ -95,7 +95,7 @@ impl Trend {
         for series in stored {
             let calls = series.total().calls;
             let key = (series.side, series.address);
-            if MAX_PEERS <= self.0.len() && !self.0.contains_key(&key) {
+            if self.0.len() >= MAX_PEERS && !self.0.contains_key(&key) {
                 continue;
             }
             let parts = &mut self.0.entry(key).or_default().parts;
@@ -114,7 +114,7 @@ impl Trend {
             let mut sum = QualityPoint::default();
             for (_, part) in recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR) { sum.add(part); }
             sum.mos = sum.mos.map(|mos| crate::rounded(mos, 2));
-            (0 < sum.calls).then(|| QualitySeries {
+            (sum.calls > 0).then(|| QualitySeries {
                 side: side.clone(),
                 address: address.clone(),
                 points: vec![sum],

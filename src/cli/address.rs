@@ -99,7 +99,7 @@ fn row(block: &protection::Block) -> [String; 6] {
 
 pub fn block(arguments: &Block) -> Result<(), Failure> {
     let count = arguments.addresses.len();
-    if MAX_BATCH < count {
+    if count > MAX_BATCH {
         let reason = format!("{count} addresses are too many for one command; give up to {MAX_BATCH}");
         return Err(Failure::Usage(reason));
     }
@@ -131,11 +131,11 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
         return customer.unblock(addresses, *allow_for);
     }
     let count = addresses.len();
-    if MAX_UNBLOCKED < count {
+    if count > MAX_UNBLOCKED {
         let reason = format!("{count} addresses are too many for one command; give up to {MAX_UNBLOCKED}");
         return Err(Failure::Usage(reason));
     }
-    if 1 < count && allow_for.is_none() {
+    if count > 1 && allow_for.is_none() {
         return unblock_all(addresses, host);
     }
     let allow = allow_for.map(|seconds| format!("?allow_seconds={seconds}")).unwrap_or_default();

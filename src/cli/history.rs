@@ -120,7 +120,7 @@ fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -
         let page: Page = requests::get(host, &format!("/log?since={cause}&until={cause}"))?;
         let sentence =
             page.items.first().and_then(|entry| Some(with_author(&entry.events.first()?.sentence, entry)));
-        if MAX_CAUSES <= causes.len() {
+        if causes.len() >= MAX_CAUSES {
             causes.pop_first();
         }
         causes.insert(cause, sentence.unwrap_or("It is not shown with your rights.".to_owned()));

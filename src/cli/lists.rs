@@ -166,7 +166,7 @@ pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
 
 fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
     let count = arguments.networks.len();
-    if MAX_BATCH < count {
+    if count > MAX_BATCH {
         let reason = format!("{count} networks are too many for one command; use `import FILE`");
         return Err(Failure::Usage(reason));
     }
@@ -175,7 +175,7 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         |network: &IpNet| PostItem { network: network.to_string(), seconds: *duration, note: note.clone() };
     let body = PostListed { items: networks.iter().map(item).collect(), confirm: *confirm };
     requests::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
-    if Text::MAX_NOTE < note.chars().count() {
+    if note.chars().count() > Text::MAX_NOTE {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
     }
     let becomes = match list {
@@ -222,7 +222,7 @@ fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
     let bytes = read(file)?;
     let client = host.client()?;
     let answer: Imported = requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
-    let has_entries = 0 < answer.new + answer.changed + answer.unchanged;
+    let has_entries = answer.new + answer.changed + answer.unchanged > 0;
     if answer.form.is_none() && !has_entries {
         let reason = answer.left_out.first().map(|line| line.reason.as_str()).unwrap_or_default();
         return Err(anyhow::anyhow!("nothing was imported: {reason}").into());
@@ -252,7 +252,7 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
         File::open(file).and_then(|mut file| take(&mut file))
     };
     read.map_err(|error| unreadable(&error))?;
-    if LARGEST_FILE < bytes.len() {
+    if bytes.len() > LARGEST_FILE {
         return Err(Failure::Usage(format!("{} is larger than 32 MiB; split it", file.display())));
     }
     actuators::fetch::unpack(bytes, LARGEST_FILE).map_err(|error| unreadable(&error))
@@ -277,7 +277,7 @@ fn report(answer: &Imported) -> Vec<String> {
     let would = if answer.dry_run { "would be " } else { "" };
     let counts = left_out_counts(answer);
     let all: usize = counts.iter().map(|(count, _)| count).sum();
-    let kinds = counts.iter().filter(|(count, _)| 0 < *count);
+    let kinds = counts.iter().filter(|(count, _)| *count > 0);
     let why = kinds.map(|(count, why)| format!("{count} {why}")).collect::<Vec<_>>().join(", ");
     let why = if why.is_empty() { why } else { format!(" ({why})") };
     let form = answer.form.as_ref().map(|form| format!("; read as {form}")).unwrap_or_default();
@@ -285,15 +285,15 @@ fn report(answer: &Imported) -> Vec<String> {
         "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out{why}{form}"
     )];
     for same in left_out.chunk_by(|one, next| one.reason == next.reason) {
-        let more = if 1 < same.len() { format!(" and {} more", same.len() - 1) } else { String::new() };
+        let more = if same.len() > 1 { format!(" and {} more", same.len() - 1) } else { String::new() };
         lines.extend(same.first().map(|first| format!("  line {}{more}: {}", first.line, first.reason)));
     }
     let more = all.saturating_sub(left_out.len());
-    if 0 < more { lines.push(format!("  and {more} more")); }
+    if more > 0 { lines.push(format!("  and {more} more")); }
     lines.extend(answer.remarks.iter().map(|remark| format!("note: {remark}")));
     let has_sets = lines.iter().any(|line| line.contains("several sets") || line.contains("choose this set"));
     if has_sets { lines.push("add --set NAME to take one set".to_owned()); }
-    if 0 < answer.doubtful { lines.push("add --confirm to take the doubtful lines as well".to_owned()); }
+    if answer.doubtful > 0 { lines.push("add --confirm to take the doubtful lines as well".to_owned()); }
     let server = answer.server.as_ref().map(|server| format!("the virtual server {}", server.name));
     let blocked = server.as_deref().unwrap_or("your own address");
     let warning = format!("this would block {blocked}; add --confirm to do it anyway");

@@ -228,7 +228,7 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
 fn read_secret_file(path: &Path) -> Result<String, Failure> {
     let unusable = |why: String| Failure::Usage(format!("read the secret from {}: {why}", path.display()));
     let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
-    if LONGEST_SECRET_FILE < text.len() as u64 {
+    if text.len() as u64 > LONGEST_SECRET_FILE {
         return Err(unusable(format!("it has more than {LONGEST_SECRET_FILE} bytes")));
     }
     secret::warn_if_readable_by_others(path);

@@ -94,7 +94,7 @@ fn hidden_bar(done: u64) -> ProgressBar {
 impl Extent {
     /// The total, unless it is already exceeded, which can happen since it may be an estimate.
     fn total(self) -> Option<u64> {
-        self.total.filter(|total| self.done <= *total && 0 < *total)
+        self.total.filter(|total| self.done <= *total && *total > 0)
     }
 
     /// Describes the amount done and, if the work is advancing, the rate and the time left.
@@ -105,7 +105,7 @@ impl Extent {
         };
         let of = self.total().map(|total| format!(" of {}", amount(total))).unwrap_or_default();
         let mut words = format!("{}{of}{noun}", amount(self.done));
-        if 0 < per_second {
+        if per_second > 0 {
             words.push_str(&format!(", {}/s", amount(per_second)));
             words.extend(self.total().map(|_| format!(", {} left", format_seconds(left.as_secs()))));
         }

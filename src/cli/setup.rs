@@ -226,7 +226,7 @@ fn whole_host(
             first_host::print_first_sign_in(&host, outcome)?;
         }
         let invited = given.invite.unwrap_or(if is_first { USUAL_INVITED } else { 0 });
-        if 0 < invited {
+        if invited > 0 {
             outcome.set("join", cluster::invite(&host, invited)?);
         }
         fs::remove_file(UNFINISHED).with_context(|| format!("remove {UNFINISHED}"))?;

@@ -222,8 +222,8 @@ impl StatusResponses {
             return "Nothing is dropped: no host enforces the blocks.".to_owned();
         }
         let mut parts = vec![format!("Blocked addresses are dropped on {dropping} of {hosts}")];
-        if 0 < bypassed { parts.push(format!("on {bypassed} a telephone system still answers them")); }
-        if 0 < silent { parts.push(format!("of {silent} it is unknown")); }
+        if bypassed > 0 { parts.push(format!("on {bypassed} a telephone system still answers them")); }
+        if silent > 0 { parts.push(format!("of {silent} it is unknown")); }
         parts.join("; ") + "."
     }
 
@@ -273,7 +273,7 @@ impl StatusResponses {
         let Some(storage) = &self.storage else { return NOT_ALLOWED.to_owned() };
         let pools = storage.iter().flat_map(|host| host.pools.iter().map(move |pool| (host, pool)));
         let sizes = Vec::from_iter(pools.clone().filter_map(|(host, pool)| {
-            let total = pool.total_bytes.filter(|total| 0 < *total)?;
+            let total = pool.total_bytes.filter(|total| *total > 0)?;
             Some((pool.free_bytes?, total, &host.host.name))
         }));
         let shares = sizes.iter().map(|(free, total, host)| (free.saturating_mul(100) / total, host));

@@ -199,7 +199,7 @@ impl<const N: usize> Printer<N> {
     pub fn add(&mut self, row: [String; N]) {
         self.empty = None;
         self.held.push(row.map(shown));
-        if ROWS_AT_ONCE < self.held.len() {
+        if self.held.len() > ROWS_AT_ONCE {
             self.print_held();
         }
     }

@@ -106,13 +106,13 @@ impl SkippedPackets {
     fn print(self, path: &Path, packets: u64) {
         let Self { cut, of_unknown_link, link } = self;
         let path = path.display();
-        if 0 < cut {
+        if cut > 0 {
             println!(
                 "{path}: {cut} of {packets} packets were cut when they were recorded, so attacks may be missing; \
                  record whole packets, as with 'tcpdump -s 0'"
             );
         }
-        if 0 < of_unknown_link {
+        if of_unknown_link > 0 {
             println!(
                 "{path}: {of_unknown_link} of {packets} packets were not read, as link type {link} is not supported; \
                  record on another device, as with 'tcpdump -i any'"

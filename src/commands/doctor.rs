@@ -183,7 +183,7 @@ fn mail_finding(config: &Config) -> Option<Finding> {
             (Health::Off, "no mail is sent until `palisade mail set` names a server".to_owned())
         }
         Some(error) => (Health::Limited, format!("mails wait (`palisade mail queue`): {error}")),
-        None if 0 < failed => (
+        None if failed > 0 => (
             Health::Limited,
             format!("{} failed (`palisade mail queue`)", counted(failed as u64, "mail has", "mails have")),
         ),
@@ -375,7 +375,7 @@ fn sync_finding(data: &Path) -> Finding {
             let median = times.get(times.len() / 2).copied().unwrap_or_default();
             let detail =
                 format!("a 4 KiB write and sync takes {median} µs, at worst {slowest} µs of {SYNCS}");
-            let health = if SLOW_SYNC_MS * 1_000 < median { Health::Limited } else { Health::Good };
+            let health = if median > SLOW_SYNC_MS * 1_000 { Health::Limited } else { Health::Good };
             Finding { subject, health, detail }
         }
         Err(error) => Finding { subject, health: Health::Bad, detail: format!("{error:#}") },

@@ -30,7 +30,7 @@ fn the_program_accepts_every_command_of_the_manual() {
             problems.push(format!("{}: {problem}", path.display()));
         }
     }
-    assert!(100 < command_count, "only {command_count} commands were found");
+    assert!(command_count > 100, "only {command_count} commands were found");
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 

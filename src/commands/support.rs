@@ -154,7 +154,7 @@ fn open(arguments: &Open) -> Result<(), Failure> {
 fn read_key(path: &Path) -> Result<(String, String), Failure> {
     let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
     let text = config::text_file::read(path).map_err(|error| wrong(&format!("cannot be read: {error}")))?;
-    if LONGEST_KEY < text.len() as u64 {
+    if text.len() as u64 > LONGEST_KEY {
         return Err(wrong("is too long for a public key"));
     }
     let key = files::public_key(&text).map_err(wrong)?;

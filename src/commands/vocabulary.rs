@@ -103,7 +103,7 @@ mod tests {
         let program = program();
         let mut nouns = walk::commands(&program);
         nouns.retain(|(path, command)| path != "bench" && (command.has_subcommands() || !implied(path).is_empty()));
-        assert!(30 < nouns.len());
+        assert!(nouns.len() > 30);
         for (noun, _) in nouns {
             for verb in VERBS.into_iter().flat_map(|(verb, other)| other.into_iter().chain([verb])) {
                 let typed = words(&format!("--yes {noun} {verb}"));

@@ -111,7 +111,7 @@ fn the_programs_help_has_every_command_in_one_group() {
     assert_eq!(grouped, all);
     let text = program.render_help().to_string();
     assert!(text.lines().next().unwrap().contains("virtual servers"));
-    assert_eq!(text.lines().find(|line| 100 < line.chars().count()), None);
+    assert_eq!(text.lines().find(|line| line.chars().count() > 100), None);
     for example in text.lines().filter(|line| line.starts_with("  palisade ")) {
         parse(&mut program, &words(example));
     }

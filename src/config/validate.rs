@@ -256,7 +256,7 @@ impl Context<'_> {
         section: &Spanned<Vec<PeerSection>>,
     ) -> Result<BTreeMap<HostId, HostConfig>, ConfigError> {
         let peers = section.get_ref();
-        if peers.is_empty() || MAX_MEMBERS < peers.len() {
+        if peers.is_empty() || peers.len() > MAX_MEMBERS {
             let reason = format!("names {} hosts; a cluster has 1 to {MAX_MEMBERS}", peers.len());
             return Err(self.refuse("cluster.hosts", section.span(), reason));
         }
@@ -499,7 +499,7 @@ impl Context<'_> {
 
     fn long_lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
         match seconds {
-            Some(seconds) if 86_400 < *seconds.get_ref() => {
+            Some(seconds) if *seconds.get_ref() > 86_400 => {
                 let detail = format!("{} is more than a day; use 0 to 86400", seconds.get_ref());
                 Err(self.refuse("vps.long_lease_seconds", seconds.span(), detail))
             }

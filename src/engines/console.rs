@@ -60,7 +60,7 @@ pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
 
 /// Rotates the log if `bytes` more would not fit. LXC stops writing to a file that is too large.
 fn rotate(folder: &Path, bytes: usize) -> io::Result<()> {
-    let is_full = fs::metadata(folder.join(FILE)).is_ok_and(|found| FILE_BYTES <= found.len() + bytes as u64);
+    let is_full = fs::metadata(folder.join(FILE)).is_ok_and(|found| found.len() + bytes as u64 >= FILE_BYTES);
     if is_full { fs::rename(folder.join(FILE), folder.join(OLDER_FILE)) } else { Ok(()) }
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn failed(operation: impl Display) -> impl FnOnce(io::Error) -> Probl
 /// Polls a descriptor for up to 50 ms, and returns whether it is ready.
 pub(crate) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
     rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&CANCEL_CHECK_INTERVAL))
-        .is_ok_and(|ready| 0 < ready)
+        .is_ok_and(|ready| ready > 0)
 }
 
 /// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.

@@ -127,7 +127,7 @@ pub(crate) fn copy_output(
             while let Some(rest @ [_, ..]) = chunk.get_mut(length..) {
                 let count = pipe.read(rest)?;
                 length += count;
-                if count == 0 || MAX_BUFFER_DELAY < started.elapsed() {
+                if count == 0 || started.elapsed() > MAX_BUFFER_DELAY {
                     break;
                 }
             }

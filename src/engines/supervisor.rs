@@ -72,7 +72,7 @@ fn take_progress(state: &AtomicU8) -> bool {
 
 /// The time between two pings; `None` if this process is not the watched one.
 fn pause(limit: Option<&str>, watched: Option<&str>, own_pid: u32) -> Option<Duration> {
-    let limit = limit?.parse().ok().filter(|micros| 0 < *micros).map(Duration::from_micros)?;
+    let limit = limit?.parse().ok().filter(|micros| *micros > 0).map(Duration::from_micros)?;
     watched.is_none_or(|watched| watched.parse() == Ok(own_pid)).then(|| limit / PINGS_PER_LIMIT)
 }
 

@@ -84,7 +84,7 @@ fn connected4(table: &str) -> impl Iterator<Item = IpNet> {
             |hex: &str| u32::from_str_radix(hex, 16).ok().map(|bits| Ipv4Addr::from(bits.to_ne_bytes()));
         let length = u8::try_from(address(mask)?.to_bits().leading_ones()).ok()?;
         let network = ipnet::Ipv4Net::new(address(destination)?, length).ok()?;
-        (SHORTEST_V4_PREFIX <= length).then_some(IpNet::V4(network))
+        (length >= SHORTEST_V4_PREFIX).then_some(IpNet::V4(network))
     })
 }
 

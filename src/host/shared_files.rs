@@ -84,7 +84,7 @@ impl SharedFiles {
 
     /// Stores a file durably. A file that exists already is only marked as new.
     pub fn put(&self, bytes: &[u8]) -> Result<SharedFile, SharedFileError> {
-        if MAX_FILE_BYTES < bytes.len() {
+        if bytes.len() > MAX_FILE_BYTES {
             return Err(SharedFileError::TooLarge(bytes.len()));
         }
         let file = SharedFile::of(bytes);
@@ -145,7 +145,7 @@ impl SharedFiles {
             let age = entry.metadata().and_then(|found| found.modified()).map(|at| at.elapsed());
             let is_named = entry.file_name().to_str().is_some_and(|name| names.contains(name));
             // A file from the future is kept: the clock was set back.
-            !is_named && age.is_ok_and(|age| age.is_ok_and(|age| UNREFERENCED_FOR < age))
+            !is_named && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
         };
         let over = self.entries().filter(is_over);
         over.filter(|entry| fs::remove_file(entry.path()).is_ok()).count()
@@ -155,7 +155,7 @@ impl SharedFiles {
         let sizes = self.entries().filter_map(|entry| Some(entry.metadata().ok()?.len()));
         let (files, bytes) =
             sizes.fold((0, 0_u64), |(files, all), size| (files + 1, all.saturating_add(size)));
-        if MAX_FILES <= files || MAX_BYTES < bytes.saturating_add(more) {
+        if files >= MAX_FILES || bytes.saturating_add(more) > MAX_BYTES {
             return Err(SharedFileError::Full { files, bytes });
         }
         let space = self.folder.parent().map(|data| StdDisk.space(data));

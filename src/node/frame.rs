@@ -46,7 +46,7 @@ impl Node {
     pub(super) fn take_over(&mut self, mut green: Box<Folded>, outputs: &mut Vec<Output>) {
         let applied = self.applied;
         let behind = applied.get().checked_sub(green.applied().get());
-        if behind.is_none_or(|entries| WITHIN < entries) {
+        if behind.is_none_or(|entries| entries > WITHIN) {
             return outputs.push(Output::Handover(Handover::TooFarBehind { applied, green }));
         }
         if let Err(reason) = self.fold_rest(&mut green) {

@@ -19,7 +19,7 @@ impl Node {
     /// earlier ones, since the writer would not take them sooner, and while a busy leader gathers.
     pub(super) fn propose_decided(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let must_wait = self.core.is_writing() || self.gathers_until(now).is_some();
-        if !must_wait || MAX_GATHERED <= self.decided.len() {
+        if !must_wait || self.decided.len() >= MAX_GATHERED {
             self.propose_all(now, outputs);
         }
     }

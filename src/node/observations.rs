@@ -145,7 +145,7 @@ impl Observations {
         randomness: &mut Randomness,
         outputs: &mut Vec<Output>,
     ) {
-        if MAX_NOT_DURABLE <= self.unconfirmed {
+        if self.unconfirmed >= MAX_NOT_DURABLE {
             self.dropped += 1;
             return;
         }

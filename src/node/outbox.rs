@@ -132,7 +132,7 @@ impl Outbox {
         by: Caller, body: CommandBody,
         now: Now,
     ) {
-        if MAX_PEOPLE <= self.people.len() {
+        if self.people.len() >= MAX_PEOPLE {
             self.refused.push(caller);
             return;
         }

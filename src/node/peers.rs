@@ -131,7 +131,7 @@ impl Peers {
     pub(super) fn silence_of(&self, host: HostId, now: Now) -> Option<Duration> {
         let heard = self.peers.get(&host).and_then(|peer| peer.last_heard);
         let quiet = now.monotonic.saturating_sub(heard.unwrap_or(self.started));
-        (heard.is_none() || QUIET_AFTER <= quiet).then_some(quiet)
+        (heard.is_none() || quiet >= QUIET_AFTER).then_some(quiet)
     }
 
     /// A host's level; `None` until it has reported its version.
@@ -172,7 +172,7 @@ impl Peers {
     pub(super) fn heard(&mut self, from: HostId, said: &[u8], now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.last_heard = Some(now.monotonic);
-        if BACK_WITHIN < now.monotonic.saturating_sub(peer.counted_from) {
+        if now.monotonic.saturating_sub(peer.counted_from) > BACK_WITHIN {
             peer.counted_from = now.monotonic;
             peer.pings = 0;
         }
@@ -221,11 +221,11 @@ impl Peers {
                 Some(HostState::Removed) | None => continue,
             };
             let quiet = now.monotonic.saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
-            let has_vanished = VANISHED_AFTER <= quiet && model.compute().has_vanished(host);
-            if is_active && (INACTIVE_AFTER <= quiet || has_vanished) {
+            let has_vanished = quiet >= VANISHED_AFTER && model.compute().has_vanished(host);
+            if is_active && (quiet >= INACTIVE_AFTER || has_vanished) {
                 due.push(CommandBody::MarkHostInactive { host, last_heard: now.wall.before(quiet) });
             }
-            if !is_active && !has_vanished && quiet < BACK_WITHIN && BACK_PINGS <= peer.pings {
+            if !is_active && !has_vanished && quiet < BACK_WITHIN && peer.pings >= BACK_PINGS {
                 due.push(CommandBody::MarkHostActive { host });
             }
         }
@@ -318,7 +318,7 @@ impl Node {
         let is_marked = matches!(self.model.host_state(host), Some(HostState::Inactive { .. }));
         let presence = if quiet < QUIET_AFTER && last_heard.is_some() {
             Presence::Active
-        } else if status.leader.is_some() && (is_marked || INACTIVE_AFTER <= quiet) {
+        } else if status.leader.is_some() && (is_marked || quiet >= INACTIVE_AFTER) {
             Presence::Inactive
         } else {
             Presence::Unknown

@@ -77,7 +77,7 @@ pub(super) struct Reads {
 impl Reads {
     /// Adds a reader, unless too many wait.
     fn ask(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Reader> {
-        if MAX_READS <= self.waiting.len() {
+        if self.waiting.len() >= MAX_READS {
             return Err(reader);
         }
         let deadline = now.monotonic + DEADLINE;

@@ -138,7 +138,7 @@ pub(crate) fn load<F: DiskFile>(
     mut reader: Reader<F>,
     held: &[Part],
 ) -> Result<(Header, Folded), SavedError> {
-    if FORM < reader.header.form {
+    if reader.header.form > FORM {
         return Err(SavedError::Newer(reader.header.name));
     }
     let (mut folded, attacks) = Folded::from_frames(&reader.hashed()?)?;

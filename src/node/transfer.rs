@@ -93,7 +93,7 @@ impl Node {
         let progress = status.progress.iter().find(|(host, _)| *host == to);
         let matched = progress.map_or(0, |(_, matched)| matched.get());
         let lacks = status.last.get().saturating_sub(matched);
-        if CATCH_UP_ENTRIES < lacks {
+        if lacks > CATCH_UP_ENTRIES {
             let detail = format!("host {to} lacks {lacks} entries; try again when it has caught up");
             return Err(refuse("host_lags", detail));
         }
@@ -104,7 +104,7 @@ impl Node {
     pub(super) fn tick_transfer(&mut self, outputs: &mut Vec<Output>) {
         let Some(under_way) = &mut self.transfer else { return };
         under_way.ticks += 1;
-        if TICKS <= under_way.ticks {
+        if under_way.ticks >= TICKS {
             let to = under_way.to;
             let detail = format!(
                 "host {to} did not take over in time and this host goes on leading; look at that host's network and \

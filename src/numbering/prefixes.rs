@@ -41,7 +41,7 @@ impl Plan {
         let mut all =
             Vec::from_iter(known.iter().map(|text| Prefix { text: text.clone(), digits: 0, is_toll: false }));
         for lead in known.iter().cloned().chain([String::new()]).chain(of_burst) {
-            if MAX_PREFIXES < all.len() {
+            if all.len() > MAX_PREFIXES {
                 break;
             }
             let is_of_other =

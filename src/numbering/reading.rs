@@ -79,7 +79,7 @@ impl Plan {
         let is_marked = |(at, number): &&Placed| {
             let follows_code = has_sign_before(*at) && number.spelling != Spelling::E164;
             let follows_sign = text.get(..*at).is_some_and(|lead| lead.ends_with(['*', '#']));
-            let is_abroad = number.exit_length().is_some() && MIN_DIGITS <= number.national.len();
+            let is_abroad = number.exit_length().is_some() && number.national.len() >= MIN_DIGITS;
             !self.is_domestic(number)
                 && (is_abroad || follows_sign || (follows_code && self.is_whole(number)))
         };
@@ -99,7 +99,7 @@ impl Plan {
     fn is_plausible(&self, number: &Number) -> bool {
         let digits = number.region.code().to_string().len() + number.national.len();
         match number.spelling {
-            Spelling::International(_) => UNASSIGNED_DIGITS <= digits,
+            Spelling::International(_) => digits >= UNASSIGNED_DIGITS,
             Spelling::E164 => self.format.is_e164 && number.has_possible_length(),
             Spelling::National | Spelling::Bare => !self.is_free(number.region) && self.is_whole(number),
         }

@@ -161,7 +161,7 @@ pub(crate) fn emergency_numbers(home: Option<&Region>) -> BTreeSet<&'static str>
         let lines = EMERGENCY_NUMBERS.lines().filter(|line| !line.starts_with('#'));
         let mut regions = BTreeMap::<&str, usize>::new();
         for number in lines.flat_map(|line| line.split(' ').skip(1)) { *regions.entry(number).or_default() += 1; }
-        regions.retain(|number, count| number.len() == 3 && WIDESPREAD <= *count);
+        regions.retain(|number, count| number.len() == 3 && *count >= WIDESPREAD);
         regions.into_keys().collect()
     });
     let of_home = home.into_iter().flat_map(|home| emergency_numbers_of(home.data.id()));

@@ -83,7 +83,7 @@ impl Plan {
         let national = without_national_prefix(home, text);
         all.extend(national.iter().filter_map(|digits| at_home(digits, Spelling::National)));
         let is_own_code = text.starts_with(&home.code().to_string());
-        let may_be_e164 = is_own_code || E164_DIGITS <= text.len();
+        let may_be_e164 = is_own_code || text.len() >= E164_DIGITS;
         let e164 = if may_be_e164 { Number::with_code(text, Spelling::E164) } else { None };
         let bare = if self.takes_bare_numbers() { at_home(text, Spelling::Bare) } else { None };
         let both = if home.is_bare_usual() { [bare, e164] } else { [e164, bare] };

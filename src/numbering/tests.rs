@@ -242,7 +242,7 @@ fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
             }
         }
     }
-    assert!(30_000 < count, "only {count} numbers");
+    assert!(count > 30_000, "only {count} numbers");
     assert_eq!(wrong, [""; 0]);
 }
 
@@ -257,7 +257,7 @@ fn a_mobile_number_as_the_library_prints_it_for_its_country_is_at_home() {
         assert_eq!(read(&plan(region.data.id(), &[]), &printed), "", "{printed} in {}", region.data.id());
         count += 1;
     }
-    assert!(20 < count);
+    assert!(count > 20);
 }
 
 /// A host ends a call that `may_be_emergency` only at a carrier that takes numbers as it reads
@@ -286,5 +286,5 @@ fn no_emergency_number_of_any_region_is_stopped_behind_any_prefix() {
             }
         }
     }
-    assert!(7_000 < count, "only {count} numbers");
+    assert!(count > 7_000, "only {count} numbers");
 }

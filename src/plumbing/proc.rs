@@ -221,8 +221,8 @@ mod tests {
     fn the_tables_of_this_kernel_are_read() {
         assert!(mounts().unwrap().iter().any(|mount| mount.kind == "proc"));
         let memory = memory().unwrap();
-        assert!(memory.available_bytes.unwrap() <= memory.total_bytes && 1 << 20 < memory.total_bytes);
-        assert!(0 < processor_ticks().unwrap().processors);
+        assert!(memory.available_bytes.unwrap() <= memory.total_bytes && memory.total_bytes > 1 << 20);
+        assert!(processor_ticks().unwrap().processors > 0);
         load_average().unwrap();
     }
 

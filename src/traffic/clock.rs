@@ -53,7 +53,7 @@ pub(super) fn readable(socket: &UdpSocket, at_most: Duration) -> io::Result<bool
         tv_nsec: at_most.subsec_nanos().into(),
     };
     match poll(&mut [PollFd::new(socket, PollFlags::IN)], Some(&timeout)) {
-        Ok(ready) => Ok(0 < ready),
+        Ok(ready) => Ok(ready > 0),
         Err(Errno::INTR) => Ok(false),
         Err(error) => Err(error.into()),
     }

@@ -118,7 +118,7 @@ fn serve<A: Side, B: Side>(
             }
             Err(error) => return Err(RelayError::Accept(error)),
         };
-        if CONNECTIONS <= open.load(Ordering::SeqCst) {
+        if open.load(Ordering::SeqCst) >= CONNECTIONS {
             continue;
         }
         open.fetch_add(1, Ordering::SeqCst);

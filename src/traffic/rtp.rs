@@ -57,7 +57,7 @@ impl<'a> Packet<'a> {
     pub(super) fn has_tone(&self) -> bool {
         let runs = Vec::from_iter(self.samples.chunk_by(|one, next| one & SIGN == next & SIGN));
         let [_, whole @ .., _] = runs.as_slice() else { return false };
-        MIN_HALF_WAVES <= whole.len() && whole.iter().all(|run| run.len().abs_diff(HALF_WAVE.into()) <= 1)
+        whole.len() >= MIN_HALF_WAVES && whole.iter().all(|run| run.len().abs_diff(HALF_WAVE.into()) <= 1)
     }
 }
 

@@ -31,7 +31,7 @@ fn a_host_with_many_attacks_answers_the_same_with_and_without_its_checkpoint() {
     cluster.wait_until_whole();
     let first = answers(&cluster, "");
     assert_eq!(first[0]["total"], ATTACKS);
-    wait_until("the attacks are in the checkpoint", || ATTACKS <= checkpointed(&cluster));
+    wait_until("the attacks are in the checkpoint", || checkpointed(&cluster) >= ATTACKS);
 
     assert!(cluster.term(0).success());
     cluster.restart(0);

@@ -46,7 +46,7 @@ fn the_console_shows_an_attacker_blocked_on_three_hosts() {
     let mut demo = Demo::start(words);
     let command = password_command(&demo.wait_for_line("prints another"));
     demo.wait_for_blocked(attacker, enforcing);
-    if 0 < enforcing {
+    if enforcing > 0 {
         // The dashboard then has the table of tested telephone systems.
         let selftest = command.replace("user one-time-password", "selftest");
         output_of(Command::new("/bin/sh").args(["-c", &selftest]));

@@ -122,9 +122,9 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
         let summary: Value = serde_json::from_slice(&output.stdout).unwrap();
         let packets = summary["packets"].as_u64().unwrap();
         let count = |field: &str| summary[field].as_u64().unwrap();
-        assert!(output.status.success() && 20 < packets, "{summary}");
+        assert!(output.status.success() && packets > 20, "{summary}");
         assert_eq!(count("of_unknown_link"), if of_unknown_link { packets } else { 0 }, "{summary}");
-        assert_eq!(0 < count("cut"), !of_unknown_link, "{summary}");
+        assert_eq!(count("cut") > 0, !of_unknown_link, "{summary}");
         let output = Command::new(binary()).arg("capture").arg(&path).output().unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(text.contains(says), "{text}");
@@ -156,7 +156,7 @@ fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
     let summaries: Vec<Value> = lines.filter(|line| line["type"] == "summary").collect();
     assert_eq!(summaries.len(), files.len(), "{summaries:?}");
     let attacks = |at: usize| summaries[at]["attacks"].as_u64().unwrap();
-    assert!(0 < attacks(3) && attacks(2) == attacks(3), "{summaries:?}");
+    assert!(attacks(3) > 0 && attacks(2) == attacks(3), "{summaries:?}");
 }
 
 fn capture(path: &Path) -> Output {

@@ -138,15 +138,15 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
     let count = |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
     let detour = "reaching a host at a further address";
     let back = "the configured address works again";
-    wait_until("the hosts go on", || 2 <= count(&cluster, detour) && cluster.is_whole());
+    wait_until("the hosts go on", || count(&cluster, detour) >= 2 && cluster.is_whole());
     cluster.kill(DemoNamespace::Host3);
     // A restart empties its log.
     cluster.restart(DemoNamespace::Host3);
-    wait_until("a restart remembers the way", || 2 <= count(&cluster, detour) && cluster.is_whole());
+    wait_until("a restart remembers the way", || count(&cluster, detour) >= 2 && cluster.is_whole());
     for place in DemoNamespace::HOSTS {
         heal(&cluster, place);
     }
-    wait_until("the hosts return", || 2 <= count(&cluster, back) && cluster.is_whole());
+    wait_until("the hosts return", || count(&cluster, back) >= 2 && cluster.is_whole());
 }
 
 pub(crate) fn drop_packets(cluster: &WireCluster, place: DemoNamespace, hooks: &[Hook], which: &str) {

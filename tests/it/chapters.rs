@@ -50,7 +50,7 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     fill_until_erased(&cluster, &[0, 1, 2]);
     wait_until("every host has witnessed a chapter", || {
         let verified = cluster.log_command(0, &["verify", "--format", "jsonl"]);
-        3 <= json_of(&verified)["witnessed"].as_u64().unwrap_or_default()
+        json_of(&verified)["witnessed"].as_u64().unwrap_or_default() >= 3
     });
     // The attacker's block is in force, and its event is gone. So only a saved state leads to the
     // present, and a host without one asks the others.
@@ -67,7 +67,7 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     for host in 0..3 {
         assert!(cluster.term(host).success());
         let report = check_the_log(&cluster, host);
-        assert!(0 < report["erased"].as_u64().unwrap(), "{report}");
+        assert!(report["erased"].as_u64().unwrap() > 0, "{report}");
         check_the_audit(&folder, cluster.data(host));
     }
 }
@@ -295,7 +295,7 @@ fn check_the_log(cluster: &Cluster, host: usize) -> Value {
     let verified = cluster.log_command(host, &["verify", "--format", "jsonl"]);
     assert!(verified.status.success(), "host {host}: {verified:?}");
     let report = json_of(&verified);
-    assert!(1 < report["first_index"].as_u64().unwrap(), "the log starts after the first entry: {report}");
+    assert!(report["first_index"].as_u64().unwrap() > 1, "the log starts after the first entry: {report}");
     assert_eq!(files_containing(cluster.data(host), CANARY), Vec::<PathBuf>::new());
     report
 }

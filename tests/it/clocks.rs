@@ -161,6 +161,6 @@ fn check_times_rise(cluster: &mut Cluster) {
     let envelopes =
         log.entries(LogIndex::new(1)).filter_map(|entry| verify::decode(&entry.unwrap()).unwrap());
     let times: Vec<Timestamp> = envelopes.map(|envelope| envelope.accepted_at).collect();
-    assert!(2 * STEPS.len() < times.len(), "{times:?}");
+    assert!(times.len() > 2 * STEPS.len(), "{times:?}");
     assert!(times.is_sorted_by(|one, next| one < next), "{times:?}");
 }

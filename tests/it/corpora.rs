@@ -45,7 +45,7 @@ fn what_guests_and_customers_send_is_read_whole_and_cut() {
     for (name, run) in TARGETS {
         let inputs =
             Vec::from_iter(files(&format!("corpus/{name}")).iter().map(|file| fs::read(file).unwrap()));
-        assert!(3 <= inputs.len(), "{name} has {} inputs", inputs.len());
+        assert!(inputs.len() >= 3, "{name} has {} inputs", inputs.len());
         let taken = inputs.iter().map(|bytes| run(bytes)).max().flatten();
         assert_ne!(taken, Some(0), "no input of {name} gets through the rules");
         for bytes in &inputs {

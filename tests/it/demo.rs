@@ -28,7 +28,7 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
     for attacker in ["10.77.0.66", "10.77.0.67"] {
         demo.wait_for_blocked(attacker, 3);
     }
-    demo.wait_for("every kernel has dropped packets", |demo| (1..=3).all(|host| 0 < demo.dropped(host)));
+    demo.wait_for("every kernel has dropped packets", |demo| (1..=3).all(|host| demo.dropped(host) > 0));
     demo.signal("-INT");
     let ended = demo.wait_for_exit();
     assert!(ended.success(), "{ended}");
@@ -55,7 +55,7 @@ fn check_kernel(lines: &[String]) {
     let packets: u64 =
         by_nftables.map(|(_, rest)| rest.split(' ').next().unwrap().parse::<u64>().unwrap()).sum();
     let early: u64 = lines.iter().map(|line| dropped_early(line)).sum();
-    assert!(0 < packets + early, "{lines:#?}");
+    assert!(packets + early > 0, "{lines:#?}");
     assert!(!lines.iter().any(|line| line.contains("10.77.0.50")), "the office is blocked: {lines:#?}");
 }
 

@@ -70,7 +70,7 @@ fn record_a_day(file: &Path) {
         interval: Duration::from_millis(300),
         ..office_at(address, 100)
     });
-    wait_until("every phone has registered twice", || 200 <= office.stats().sum.successes);
+    wait_until("every phone has registered twice", || office.stats().sum.successes >= 200);
     // On a busy machine the phones fill the registrar's socket, which would drop the attacks.
     assert_eq!(office.close().sum.refusals, 0);
     let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
@@ -81,7 +81,7 @@ fn record_a_day(file: &Path) {
         guess::run(&GuessOptions { attack: from(source), ..options }, &Stop::new()).unwrap();
     }
     let scanned = ScanOptions { attack: from("127.0.0.68:0"), targets: vec![address], rounds: 2 };
-    wait_until("the registrar has read it all", || 0 < scan::run(&scanned, &Stop::new()).unwrap().answered);
+    wait_until("the registrar has read it all", || scan::run(&scanned, &Stop::new()).unwrap().answered > 0);
     registrar.end();
     assert_eq!(tap.dropped(), 0);
 }

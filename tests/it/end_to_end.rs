@@ -49,7 +49,7 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
             "{block}"
         );
     }
-    wait_until("the kernel has dropped the rest of the word list", || 0 < cluster.dropped(DemoNamespace::Host1));
+    wait_until("the kernel has dropped the rest of the word list", || cluster.dropped(DemoNamespace::Host1) > 0);
     let before = DemoNamespace::HOSTS.map(|place| cluster.dropped(place));
 
     // The other tools and the other hosts: packets are dropped before a registrar receives them.
@@ -178,7 +178,7 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     let phones = thread_in(&cluster.network, DemoNamespace::Office, move || Office::open(options)).join().unwrap();
     wait_until("every phone has registered ten times", || {
         let stats = phones.stats();
-        stats.registered == 100 && 1_000 <= stats.sum.successes
+        stats.registered == 100 && stats.sum.successes >= 1_000
     });
     assert!(!cluster.kernel_holds(DemoNamespace::Host1, office));
     assert_eq!(cluster.blocks(DemoNamespace::Host2).len(), 0);

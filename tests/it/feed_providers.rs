@@ -40,7 +40,7 @@ fn a_provider_gets_its_key_and_its_pause() {
     shows(&cluster, "has no key for localhost");
     shows(&cluster, "429 Too Many Requests; it asks to wait until");
     assert_eq!(cluster.palisade(0, &["feeds", "refresh", "busy"]).status.code(), Some(3));
-    wait_until("the version is sent", || 0 < times(&format!("\"one\"\nif-modified-since: {MODIFIED}")));
+    wait_until("the version is sent", || times(&format!("\"one\"\nif-modified-since: {MODIFIED}")) > 0);
 
     // The wait is in the log, and a changed subscription does not end it.
     cluster.term(0);

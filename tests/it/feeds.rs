@@ -38,7 +38,7 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
         DemoNamespace::HOSTS.iter().all(|place| {
             send(&cluster.network, CUSTOMER, *place);
             send(&cluster.network, ATTACKER, *place);
-            0 < dropped(&cluster, *place)
+            dropped(&cluster, *place) > 0
         })
     });
     for place in DemoNamespace::HOSTS {

@@ -42,7 +42,7 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
         block(&cluster, number);
     }
     assert_eq!(cluster.api(0).call("DELETE", "/blocks/203.0.113.7?allow_seconds=3600").unwrap().status, 200);
-    wait_until("another chapter is sealed", || 2 <= cluster.sealed_chapters(0));
+    wait_until("another chapter is sealed", || cluster.sealed_chapters(0) >= 2);
     let now = shown(&cluster, None);
     assert_ne!(now, before);
     assert_eq!(shown(&cluster, Some(then)), before, "the past state is as it was shown");

@@ -62,7 +62,7 @@ fn killing_each_host_in_turn_under_load_loses_no_acknowledged_event() {
         acknowledged.len(),
         started.elapsed().as_secs(),
     );
-    assert!(0 < leaders_killed, "no leader was killed");
+    assert!(leaders_killed > 0, "no leader was killed");
 }
 
 #[test]

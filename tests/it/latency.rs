@@ -50,7 +50,7 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "rule", "distributed-guessing", "off"]));
     let lost: u8 =
         std::env::var("PALISADE_LATENCY_LOSS").ok().and_then(|lost| lost.parse().ok()).unwrap_or(0);
-    if 0 < lost {
+    if lost > 0 {
  for place in DemoNamespace::HOSTS {
         let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
         drop_packets(&cluster, place, &[Hook::Input], &which);
@@ -101,7 +101,7 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
         thread_in(network, DemoNamespace::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
             .join()
             .unwrap();
-        10 <= registrar.stats().rejected
+        registrar.stats().rejected >= 10
     });
     for place in DemoNamespace::HOSTS {
         wait_until("every kernel holds the attacker", || cluster.kernel_holds(place, attacker));

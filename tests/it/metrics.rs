@@ -35,13 +35,13 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
         // Sensor and firewall publish their figures at different times.
         ["palisade_firewall_dropped_packets_total", "palisade_sensor_packets_total", VERDICTS]
             .iter()
-            .all(|family| 0.0 < sum(&text, family))
+            .all(|family| sum(&text, family) > 0.0)
     });
     assert_eq!(value(&text, VERDICTS), 1.0, "{text}");
     assert!(value(&text, "palisade_rule_idle_seconds{rule=\"bad-registrations\"}") < 3_600.0);
     assert!(value(&text, "palisade_rule_idle_seconds{rule=\"decoy\"}").is_infinite());
     assert_eq!(value(&text, "palisade_drop_delay_seconds_count"), 1.0);
-    assert!(0.0 < value(&text, "palisade_log_index{upto=\"enforced\"}"));
+    assert!(value(&text, "palisade_log_index{upto=\"enforced\"}") > 0.0);
     assert_eq!(sum(&text, "palisade_host_active"), 3.0);
     check(&text);
 }

@@ -17,7 +17,7 @@ use crate::wire_cluster::WireCluster;
 #[test]
 fn an_idle_firewall_thread_uses_little_processor_time() {
     let cluster = Cluster::start(1);
-    wait_until("the host has run for a while", || 500 < cluster.ticks_of(0, "firewall").1);
+    wait_until("the host has run for a while", || cluster.ticks_of(0, "firewall").1 > 500);
     let (used, passed) = cluster.ticks_of(0, "firewall");
     assert!(used * 10 < passed, "the firewall thread used {used} of {passed} ticks");
 }

@@ -28,7 +28,7 @@ fn with_sealed_chapters(hosts: usize) -> Cluster {
     cluster.wait_until_whole();
     wait_until("two chapters are sealed", || {
         block(&cluster, 0);
-        2 <= cluster.sealed_chapters(0)
+        cluster.sealed_chapters(0) >= 2
     });
     cluster
 }
@@ -154,7 +154,7 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     cluster.restart(0);
     wait_until("the host leads again", || cluster.leader(0) == Some(0));
     let left = blocks(&cluster);
-    assert!(left < kept && 0 < left, "{left} of {kept} blocks");
+    assert!(left < kept && left > 0, "{left} of {kept} blocks");
     block(&cluster, 0);
     assert!(cluster.term(0).success());
     let dumped = cluster.log_command(0, &["dump"]);

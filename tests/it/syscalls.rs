@@ -86,7 +86,7 @@ fn no_failing_write_or_sync_loses_an_acknowledged_event() {
         sum(|counts| counts.ended),
         sum(|counts| counts.acknowledged),
     );
-    assert!(0 < sum(|counts| counts.ended), "no failure ended a host");
+    assert!(sum(|counts| counts.ended) > 0, "no failure ended a host");
 }
 
 fn all_points() -> Vec<FaultPoint> {
@@ -159,7 +159,7 @@ impl WritingHost {
     fn prepare(&mut self) {
         self.cluster.restart(0);
         wait_until("the host takes a write and has its spare files", || {
-            (0 < self.written || self.write()) && SPARES <= self.spares()
+            (self.written > 0 || self.write()) && self.spares() >= SPARES
         });
         self.cluster.kill9(0);
     }

@@ -44,9 +44,9 @@ fn a_hundred_phones_register_renew_and_respond() {
     wait_until("every phone has renewed twice and answered an OPTIONS", || {
         let stats = office.stats();
         stats.registered == 100
-            && 300 <= stats.sum.successes
-            && 100 <= stats.sum.options
-            && 100 <= stats.sum.keep_alives
+            && stats.sum.successes >= 300
+            && stats.sum.options >= 100
+            && stats.sum.keep_alives >= 100
     });
     assert_eq!(registrar.server.bound(), 100);
     let stats = office.close();
@@ -63,7 +63,7 @@ fn phones_ring_and_hear_each_other_and_ended_calls_make_room_for_more() {
     let office = Office::calling(office_at(registrar.address, 3), Some(calls));
     wait_until("more calls than the registrar carries at once have rung, and audio has passed", || {
         let stats = office.stats();
-        16 < stats.rings && 0 < stats.heard
+        stats.rings > 16 && stats.heard > 0
     });
     assert_eq!(office.close().sum.refusals, 0);
     assert_eq!(registrar.end().0.rejected, 0);
@@ -74,10 +74,10 @@ fn phones_with_expired_nonces_register_again() {
     let options = RegistrarOptions { nonce_lifetime: Duration::from_millis(1), ..with_accounts(5) };
     let registrar = Registrar::start(options, None);
     let office = Office::open(office_at(registrar.address, 5));
-    wait_until("nonces have expired", || 20 <= office.stats().sum.stale);
+    wait_until("nonces have expired", || office.stats().sum.stale >= 20);
     assert_eq!(office.close().sum.refusals, 0);
     let (stats, incidents) = registrar.end();
-    assert!(20 <= stats.stale);
+    assert!(stats.stale >= 20);
     assert!(incidents.iter().all(|incident| matches!(incident, Incident::Registered { .. })));
 }
 
@@ -132,7 +132,7 @@ fn an_attacker_gives_up_without_responses() {
     };
     let stats = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!((stats.ended, stats.answered), (Ended::Silence, 0));
-    assert!(1 < stats.sent && stats.unanswered == stats.sent, "{stats:?}");
+    assert!(stats.sent > 1 && stats.unanswered == stats.sent, "{stats:?}");
 }
 
 #[test]

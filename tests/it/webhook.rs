@@ -119,7 +119,7 @@ fn incidents_are_sent_signed_and_repeated_until_accepted() {
     let name = |host: usize| format!("host{}", host + 1);
     cluster.kill9(follower);
     wait_until("the incident is sent twice, because the server refused the first message", || {
-        1 < server.messages("host-inactive", &name(follower)).len()
+        server.messages("host-inactive", &name(follower)).len() > 1
     });
     let sent = server.messages("host-inactive", &name(follower));
     assert_eq!((&sent[0].key, &sent[0].body), (&sent[1].key, &sent[1].body), "the repeated message is equal");

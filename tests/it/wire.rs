@@ -159,7 +159,7 @@ pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arri
 pub(crate) fn wait_for_probes(registrar: &Registrar) {
     wait_until("probes arrive", || {
         registrar.stop.ask_for_report();
-        registrar.arrived().is_some_and(|arrived| arrived.stretches.iter().any(|(_, last)| 0 < last.0))
+        registrar.arrived().is_some_and(|arrived| arrived.stretches.iter().any(|(_, last)| last.0 > 0))
     });
 }
 

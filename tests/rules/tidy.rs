@@ -44,7 +44,7 @@ fn marks_have_references() {
     let root = workspace_root();
     let mut paths = Vec::new();
     files(&root, CODE, &mut paths);
-    assert!(30 < paths.len(), "too few files found: {}", paths.len());
+    assert!(paths.len() > 30, "too few files found: {}", paths.len());
     let mut problems = Vec::new();
     for path in paths {
         let text = fs::read_to_string(&path).expect("read a source file");
@@ -130,7 +130,7 @@ fn planted_defects_are_gated_and_listed() {
     let list = fs::read_to_string(root.join("simulation/bugs.txt")).expect("read the list of defects");
     let listed = list.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split(' ').next());
     assert_eq!(found, listed.map(str::to_owned).collect());
-    assert!(20 <= found.len(), "{found:?}");
+    assert!(found.len() >= 20, "{found:?}");
 }
 
 #[test]

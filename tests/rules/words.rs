@@ -26,7 +26,7 @@ fn problems(text: &str) -> Vec<(usize, String)> {
         found.extend(hits.map(|word| (number, format!("'{word}'"))));
         let columns = line.chars().count();
         let is_drawing = line.contains(['─', '│', '|']) || line.contains("   ");
-        if line.trim_start().starts_with("//") && !is_drawing && COMMENT_COLUMNS < columns {
+        if line.trim_start().starts_with("//") && !is_drawing && columns > COMMENT_COLUMNS {
             found.push((number, format!("a comment of {columns} columns")));
         }
     }

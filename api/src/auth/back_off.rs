@@ -95,7 +95,7 @@ impl BackOff {
     }
 
     fn make_room(&mut self) {
-        if MOST_ADDRESSES <= self.by_address.len() {
+        if self.by_address.len() >= MOST_ADDRESSES {
             let oldest =
                 self.by_address.iter().min_by_key(|(_, attempts)| attempts.last).map(|(key, _)| *key);
             oldest.map(|key| self.by_address.remove(&key));

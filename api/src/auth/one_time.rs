@@ -50,7 +50,7 @@ impl OneTimePasswords {
         let password = generate_password(random)?;
         let hash = hash(&normalised(&password), &self.salt);
         let mut pending = lock(&self.pending);
-        if MOST_PENDING <= pending.len() {
+        if pending.len() >= MOST_PENDING {
             pending.pop_front();
         }
         pending.extend(hash.map(|hash| PendingPassword { hash, expires: now + VALID_FOR }));

@@ -155,7 +155,7 @@ impl Sessions {
             let others = self.by_id.values().filter(|session| session.record.host != this);
             let unused =
                 others.clone().min_by_key(|session| session.idle_deadline).map(|session| session.record.session);
-            if let Some(unused) = unused && MOST_OF_OTHER_HOSTS <= others.count() {
+            if let Some(unused) = unused && others.count() >= MOST_OF_OTHER_HOSTS {
                 self.by_id.remove(&unused);
             }
             self.by_id.insert(id, logged);
@@ -182,7 +182,7 @@ impl Sessions {
         let of_user = of_host
             .clone()
             .filter(|other| other.kind == CredentialKind::UserSession && other.record.by == new.record.by);
-        if MOST_OF_USER <= of_user.clone().count() {
+        if of_user.clone().count() >= MOST_OF_USER {
             return of_user.min_by_key(|other| other.idle_deadline).map(|other| other.record.session);
         }
         let is_customer = new.customer.is_some();
@@ -202,7 +202,7 @@ impl Sessions {
     pub(crate) fn touch(&mut self, id: CredentialId, clock: Timestamp, now: Instant) -> Option<LoginSession> {
         let session = self.by_id.get_mut(&id).filter(|session| session.is_live(now))?;
         session.idle_deadline = now + LONGEST_IDLE;
-        if REPORT_USE_AFTER <= clock.since(session.reported) && self.used.len() < MAX_SESSIONS {
+        if clock.since(session.reported) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
             session.reported = clock;
             self.used.insert(id);
         }

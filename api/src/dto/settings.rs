@@ -269,7 +269,7 @@ fn narrow(field: &str, value: u64) -> Result<u32, ApiError> {
 
 /// Accepts only a text that reads back unchanged: not too long, and without invisible characters.
 pub(crate) fn text(field: &str, given: &str) -> Result<Text, ApiError> {
-    if Text::MAX_LENGTH < given.len() {
+    if given.len() > Text::MAX_LENGTH {
         let reason = format!("{} bytes are more than {}; shorten it", given.len(), Text::MAX_LENGTH);
         return Err(ApiError::invalid_field(field, reason));
     }

@@ -153,7 +153,7 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
         let shown = ComputeView::new(&views, now);
         let open = alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now);
         let all = open.iter().chain(views.mail.alerts.ended().map(|(alert, _)| alert));
-        let named = all.filter(|alert| MIN_ID_PREFIX_LENGTH <= typed.len() && alert.id.starts_with(typed));
+        let named = all.filter(|alert| typed.len() >= MIN_ID_PREFIX_LENGTH && alert.id.starts_with(typed));
         let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));
         Vec::from_iter(seen.map(|alert| (alert.id.clone(), alert.kind.clone())))
     };

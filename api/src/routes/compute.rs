@@ -112,7 +112,7 @@ fn find_by_prefix<T: Ord + ToString>(
     typed: &str,
 ) -> Result<T, ApiError> {
     let mut found: BTreeSet<T> =
-        all.filter(|id| MIN_ID_PREFIX_LENGTH <= typed.len() && id.to_string().starts_with(typed)).collect();
+        all.filter(|id| typed.len() >= MIN_ID_PREFIX_LENGTH && id.to_string().starts_with(typed)).collect();
     let only = if found.len() == 1 { found.pop_first() } else { None };
     Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
 }

@@ -142,7 +142,7 @@ fn behind(app: &App, view: &ClusterView) -> Option<Behind> {
     let committed = leader.and_then(|leader| leader.commit).max(commit_as_leader).map(|commit| commit.max(view.commit));
     let entries = committed.map(|commit| commit.get().saturating_sub(view.applied.get()));
     let staleness_ms = milliseconds(view.staleness);
-    if QUIET_LEADER <= view.staleness {
+    if view.staleness >= QUIET_LEADER {
         // Once a leader is back, this host may have as much to catch up as after a start.
         app.has_caught_up.store(false, Ordering::Relaxed);
         return Some(Behind { entries: None, staleness_ms });

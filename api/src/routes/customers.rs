@@ -50,7 +50,7 @@ const SORTS: [(&str, (bool, Sort)); 8] = [
 ];
 
 fn has_trouble(health: &Health) -> bool {
-    health.state < HealthState::Ok || 0 < health.alerts || 0 < health.bad_calls
+    health.state < HealthState::Ok || health.alerts > 0 || health.bad_calls > 0
 }
 
 fn rank(health: &Health) -> impl Ord + use<> {

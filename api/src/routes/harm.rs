@@ -77,7 +77,7 @@ pub(super) fn of_dropping_at(
         if pairs.iter().any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0)) {
             let phones = if accounts == 0 { String::new() } else { format!(" and {}", phones(&pairs)) };
             named.push(format!("a trunk{phones} at {address}"));
-        } else if 1 < accounts || (accounts == 1 && 1 < entries.len()) {
+        } else if accounts > 1 || (accounts == 1 && entries.len() > 1) {
             named.push(format!("{} at {address}", phones(&pairs)));
         }
     }
@@ -92,7 +92,7 @@ pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) 
         .filter(|(_, server)| server.is_on && server.profile.customer == customer)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
-    for pair in views.known_sources.pairs(now).filter(|pair| 0 < pair.accounts) {
+    for pair in views.known_sources.pairs(now).filter(|pair| pair.accounts > 0) {
         if let Some(server) = servers.get(&pair.system) {
             by_server.entry(server.profile.name.as_str()).or_default().push(pair);
         }
@@ -146,7 +146,7 @@ pub(super) fn of_closed_ports(
     let is_phone = |address: IpAddr| {
         let mut pairs = views.known_sources.of(address, now);
         seen.phones.contains(&address)
-            || pairs.any(|pair| 0 < pair.accounts && server.profile.has_address(pair.system))
+            || pairs.any(|pair| pair.accounts > 0 && server.profile.has_address(pair.system))
     };
     let mut answered = Vec::from_iter(seen.visits.iter().filter(|visit| !visit.is_refused));
     answered.sort_by_key(|visit| visit.seconds_ago);
@@ -194,7 +194,7 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
         lost.push(older("SIP messages", days));
     }
     let is_smaller = wanted.size_bytes.is_some_and(|bytes| bytes < views.compute.call_store_bytes());
-    if is_smaller && wanted.customer.is_none() && 0 < summary_days {
+    if is_smaller && wanted.customer.is_none() && summary_days > 0 {
         lost.push("the oldest calls that exceed the new size".to_owned());
     }
     let whose = wanted.customer.as_deref().unwrap_or("every customer");
@@ -214,7 +214,7 @@ fn accounts_of(pairs: &[KnownSourceState]) -> usize {
 }
 
 fn phones(pairs: &[KnownSourceState]) -> String {
-    let is_capped = pairs.iter().any(|pair| KnownSource::MAX_ACCOUNTS <= pair.accounts);
+    let is_capped = pairs.iter().any(|pair| pair.accounts >= KnownSource::MAX_ACCOUNTS);
     match accounts_of(pairs) {
         1 => "1 working phone".to_owned(),
         count if is_capped => format!("{count} or more working phones"),

@@ -74,7 +74,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         return respond::json(StatusCode::OK, &answer);
     }
     if answer.would_lock_out && !confirm {
-        let is_more = doubtful.is_none() && 0 < answer.doubtful;
+        let is_more = doubtful.is_none() && answer.doubtful > 0;
         let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
         let harm = format!("the file denies {remote}, from which you are connected");
         let caller_lock_out = blocks_caller.then_some((remote, harm));
@@ -94,7 +94,7 @@ async fn write_in_batches(app: &App, write: &IdempotentWrite, file: &File) -> Re
     for (position, batch) in file.entries.chunks(MAX_LISTED).enumerate() {
         let items = changed_items(app, file.list, batch);
         let count = items.len();
-        if 0 < count {
+        if count > 0 {
             let command = CommandBody::ListNetworks { list: file.list, items };
             let submitted = write.part(position).submit(&app.ports, command).await;
             last_index = Some(submitted.map_err(|error| with_progress(error, written))?.get());
@@ -227,7 +227,7 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
             let reason = format!("it expired at {until}; use a later time");
             return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }
-        if MAX_BLOCK_SECONDS < until.since(now).as_secs() {
+        if until.since(now).as_secs() > MAX_BLOCK_SECONDS {
             let reason = format!("it expires at {until}, more than a year from now; use an earlier time");
             return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }

@@ -165,10 +165,10 @@ async fn guessing_is_slowed_down() {
         wrong += 1;
         assert!(wrong < 10, "{wrong} guesses in a row");
     }
-    assert!(3 <= wrong, "a person's slips cost nothing");
+    assert!(wrong >= 3, "a person's slips cost nothing");
     let answer = host.client().post("/api/v1/session", &json!({ "password": password })).await;
     assert_eq!((answer.status, answer.code().as_str()), (StatusCode::TOO_MANY_REQUESTS, "too_many_attempts"));
-    assert!(answer.header("retry-after").parse::<u64>().is_ok_and(|seconds| 0 < seconds));
+    assert!(answer.header("retry-after").parse::<u64>().is_ok_and(|seconds| seconds > 0));
 }
 
 #[tokio::test]

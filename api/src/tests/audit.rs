@@ -167,7 +167,7 @@ async fn a_long_record_is_split_into_syslog_messages_without_loss() {
         );
         parts.extend(parse(message.split_once(" pbx-a palisade - address.deny - ").unwrap().1));
     }
-    assert!(1 < parts.len() && Value::from(parts.clone()).to_string().contains("ž64"));
+    assert!(parts.len() > 1 && Value::from(parts.clone()).to_string().contains("ž64"));
     let cef = syslog::frames(&found.records[0], LogIndex::new(0), Format::Cef, "pbx-a");
     assert!(
         cef.contains(" - \u{feff}CEF:0|") && cef.split("<109>").all(|message| message.len() < 4_100),

@@ -21,7 +21,7 @@ async fn export(client: &Client, path: &str) -> String {
 fn counts(answer: &Answer) -> Value {
     assert_eq!(answer.status, StatusCode::OK, "{}", answer.body);
     let mut counts = answer.json();
-    counts.as_object_mut().unwrap().retain(|_, value| value.as_u64().is_some_and(|count| 0 < count));
+    counts.as_object_mut().unwrap().retain(|_, value| value.as_u64().is_some_and(|count| count > 0));
     counts
 }
 

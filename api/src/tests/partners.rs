@@ -18,7 +18,7 @@ pub(super) fn report(host: &Host) {
         source: [192, 0, 2, source].into(),
         system: [10, 1, 35, system].into(),
         accounts,
-        shared_port: (1 < accounts).then_some(5060),
+        shared_port: (accounts > 1).then_some(5060),
         is_trunk: accounts == 0,
     };
     let pairs = vec![pair(32, 18, 0), pair(31, 18, 8), pair(31, 19, 1)];

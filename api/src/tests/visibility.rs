@@ -125,5 +125,5 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
         assert_eq!(shown("other@a.net", &event), None, "{kind:?}");
         seen += usize::from(shown("own@a.net", &event).is_some());
     }
-    assert!(15 <= seen, "a customer sees only {seen} kinds of his own");
+    assert!(seen >= 15, "a customer sees only {seen} kinds of his own");
 }

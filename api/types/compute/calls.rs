@@ -313,7 +313,7 @@ impl QualityPoint {
     pub fn add(&mut self, other: &Self) {
         let sum = |point: &Self| point.mos.unwrap_or(0.0) * f64::from(point.measured);
         let measured = self.measured.saturating_add(other.measured);
-        self.mos = (0 < measured).then(|| (sum(self) + sum(other)) / f64::from(measured));
+        self.mos = (measured > 0).then(|| (sum(self) + sum(other)) / f64::from(measured));
         self.calls = self.calls.saturating_add(other.calls);
         self.failed = self.failed.saturating_add(other.failed);
         self.bad = self.bad.saturating_add(other.bad);

@@ -163,7 +163,7 @@ impl Log {
     /// Removes the oldest entries that are durable with request `persisted`, down to the memory
     /// limit.
     pub(super) fn evict(&mut self, persisted: u64) {
-        while self.max_tail_bytes < self.tail_bytes || MAX_TAIL_ENTRIES < self.tail.len() {
+        while self.max_tail_bytes < self.tail_bytes || self.tail.len() > MAX_TAIL_ENTRIES {
             #[cfg(bug = "evict_before_durable")]
             let persisted = match log_format::planted::is_on("evict_before_durable") {
                 true => u64::MAX,

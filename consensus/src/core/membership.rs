@@ -56,8 +56,8 @@ impl Change {
                     && voters.len() + learners.len() < ConfState::MAX_MEMBERS
             }
             Self::Promote(host) => learners.contains(&host),
-            Self::Demote(host) => 1 < voters.len() && voters.contains(&host),
-            Self::Remove(host) => learners.contains(&host) || (1 < voters.len() && voters.contains(&host)),
+            Self::Demote(host) => voters.len() > 1 && voters.contains(&host),
+            Self::Remove(host) => learners.contains(&host) || (voters.len() > 1 && voters.contains(&host)),
         }
     }
 
@@ -303,7 +303,7 @@ impl CatchUp {
 
     /// The learners that have been close for long enough.
     pub fn caught_up(&self) -> BTreeSet<HostId> {
-        let enough = |(host, ticks): (&HostId, &u32)| (CATCH_UP_TICKS <= *ticks).then_some(*host);
+        let enough = |(host, ticks): (&HostId, &u32)| (*ticks >= CATCH_UP_TICKS).then_some(*host);
         self.ticks.iter().filter_map(enough).collect()
     }
 

@@ -337,7 +337,7 @@ impl Core {
         let mut entries = Vec::new();
         for Proposal { ticket, data } in proposals {
             let bytes = data.len();
-            let reason = if bytes == 0 || MAX_PROPOSAL_BYTES < bytes {
+            let reason = if bytes == 0 || bytes > MAX_PROPOSAL_BYTES {
                 Some(Refusal::Size { bytes })
             } else {
                 blanket = blanket.or((room < bytes).then_some(Refusal::Busy));

@@ -35,7 +35,7 @@ impl Reads {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        MAX_BATCHES <= self.waiting.len()
+        self.waiting.len() >= MAX_BATCHES
     }
 
     /// The context for the next batch.

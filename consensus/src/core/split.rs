@@ -44,7 +44,7 @@ fn cut(message: &Message) -> Option<usize> {
         .iter()
         .position(|entry| {
             bytes = bytes.saturating_add(entry.data.len());
-            MAX_APPEND_BYTES < bytes
+            bytes > MAX_APPEND_BYTES
         })
         .map(|at| at.max(1))
         .filter(|at| *at < message.entries.len())

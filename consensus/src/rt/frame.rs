@@ -297,7 +297,7 @@ pub(super) fn encode_twin(sign: TwinSign) -> Option<Bytes> {
 
 fn frame(kind: Kind, message: &impl protobuf::Message) -> Option<Bytes> {
     let length = usize::try_from(message.compute_size()).ok()?;
-    if MAX_FRAME < length {
+    if length > MAX_FRAME {
         return None;
     }
     let mut bytes = BytesMut::with_capacity(HEADER + length).writer();

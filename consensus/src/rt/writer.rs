@@ -203,7 +203,7 @@ where
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => idle_steps = idle_steps.saturating_add(1),
             }
-            if IDLE_STEPS_TO_COMMIT <= idle_steps && self.commit_waits() {
+            if idle_steps >= IDLE_STEPS_TO_COMMIT && self.commit_waits() {
                 self.write_commit()?;
             }
         }

@@ -99,7 +99,7 @@ impl Split {
             EntryKind::Normal => split_envelope(data, &mut record, &mut payloads)?,
             EntryKind::ConfChange | EntryKind::ConfChangeV2 => record.extend(data),
         }
-        if MAX_FRAME < record.len() {
+        if record.len() > MAX_FRAME {
             return Err(SplitError::Size(record.len()));
         }
         Ok(Self { record, payloads, subtrees: Vec::new() })
@@ -213,7 +213,7 @@ fn split_envelope(
     let header = fields.array::<HEADER_LENGTH>().ok_or(short)?;
     let [version, flags, .., low, high] = header;
     let count = u16::from_le_bytes([low, high]);
-    if (version, flags) != (VERSION, 0) || MAX_EVENTS < usize::from(count) {
+    if (version, flags) != (VERSION, 0) || usize::from(count) > MAX_EVENTS {
         return Err(SplitError::Envelope("its version, flags or count are unknown"));
     }
     record.extend(header);
@@ -223,7 +223,7 @@ fn split_envelope(
         let class = Class::from_code(class).ok_or(SplitError::Envelope("it has an unknown class"))?;
         let salt = if class.is_erasable() { fields.slice(SALT).ok_or(short)? } else { &[] };
         let length = usize::try_from(fields.u32().ok_or(short)?).unwrap_or(usize::MAX);
-        if MAX_PAYLOAD < length {
+        if length > MAX_PAYLOAD {
             return Err(SplitError::Size(length));
         }
         record.extend(event);

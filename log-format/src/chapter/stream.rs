@@ -222,7 +222,7 @@ impl<F: DiskFile> FrameReader<F> {
         }
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         self.raw = self.raw.saturating_add(4).saturating_add(length as u64);
-        if MAX_FRAME < length || self.expected.raw < self.raw {
+        if length > MAX_FRAME || self.expected.raw < self.raw {
             return Err(self.damaged("a frame is longer than the seal says"));
         }
         let mut frame = vec![0; length];

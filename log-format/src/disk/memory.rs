@@ -345,12 +345,12 @@ impl State {
             .chain(self.names.values().copied())
             .chain(self.durable_names.values().copied())
             .collect();
-        self.inodes.retain(|number, inode| 0 < inode.opens || live.contains(number));
+        self.inodes.retain(|number, inode| inode.opens > 0 || live.contains(number));
     }
 
     /// Removes one file if it has lost its last name and its last reader.
     fn forget_if_unnamed(&mut self, inode: u64) {
-        let is_open = self.inodes.get(&inode).is_some_and(|found| 0 < found.opens);
+        let is_open = self.inodes.get(&inode).is_some_and(|found| found.opens > 0);
         let mut named = self.names.values().chain(self.durable_names.values());
         let mut waiting = self.unsynced_names.iter().filter_map(|change| change.added.as_ref());
         if !is_open && !named.any(|named| *named == inode) && !waiting.any(|(_, named)| *named == inode) {

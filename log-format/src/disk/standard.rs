@@ -163,7 +163,7 @@ impl DiskFile for StdFile {
     fn write_zeros_at(&self, offset: u64, length: usize) -> Result<(), DiskError> {
         let write = || {
             let mut written = 0;
-            while let Some(left) = length.checked_sub(written).filter(|left| 0 < *left) {
+            while let Some(left) = length.checked_sub(written).filter(|left| *left > 0) {
                 let piece = ZEROS.0.get(..left).unwrap_or(&ZEROS.0);
                 self.file.write_all_at(piece, offset + written as u64)?;
                 written += piece.len();
@@ -244,7 +244,7 @@ mod tests {
             let is_zero =
                 |at: &usize| (PAGE..3 * PAGE).contains(at) || (3 * PAGE + 10..3 * PAGE + 30).contains(at);
             let expected: Vec<u8> =
-                (0..5 * PAGE).map(|at| if is_zero(&at) || 4 * PAGE <= at { 0 } else { 7 }).collect();
+                (0..5 * PAGE).map(|at| if is_zero(&at) || at >= 4 * PAGE { 0 } else { 7 }).collect();
             assert_eq!(read, expected);
             assert_eq!(file.length().unwrap(), (5 * PAGE + ZEROS_BYTES) as u64);
         }

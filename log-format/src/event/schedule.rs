@@ -108,7 +108,7 @@ impl Retention {
 
     /// Whether all backups of two days stay.
     pub fn keeps_recent(self) -> bool {
-        Self::recent_and(u8::MAX) <= self.last
+        self.last >= Self::recent_and(u8::MAX)
     }
 
     /// How many of the newest backups stay, whatever their age.

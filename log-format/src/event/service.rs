@@ -155,10 +155,10 @@ impl Display for PhonesBack {
             write!(out, "{} {phones} at {address}", if place == 0 { "; missing:" } else { "," })?;
             others = others.saturating_sub(*phones);
         }
-        if 0 < others {
+        if others > 0 {
             write!(out, ", {others} elsewhere")?;
         }
-        if 0 < *unheard {
+        if *unheard > 0 {
             write!(out, "; {unheard} on UDP not heard yet")?;
         }
         Ok(())

@@ -97,7 +97,7 @@ impl Lost {
         let mut at = from;
         while at < end {
             file.read_at(at, &mut sector)?;
-            if let Some(header) = BatchHeader::read(&sector).filter(|header| 0 < header.entries()) {
+            if let Some(header) = BatchHeader::read(&sector).filter(|header| header.entries() > 0) {
                 self.upto = self.upto.max(header.last);
             }
             at = at.saturating_add(wal::BLOCK_BYTES);

@@ -16,7 +16,7 @@ impl<D: Disk> Spool<D> {
         let SpoolOptions { file_bytes, bound_bytes: limit } = self.setup.options;
         let mut dropped = Vec::new();
         while limit < self.bytes().saturating_add(file_bytes) {
-            let Some(victim) = self.segments.iter().position(|segment| 0 < segment.observations) else {
+            let Some(victim) = self.segments.iter().position(|segment| segment.observations > 0) else {
                 return Err(SpoolError::Full { bytes: self.bytes(), limit });
             };
             if victim + 1 == self.segments.len() {

@@ -185,7 +185,7 @@ pub(crate) fn finish(bytes: &mut Vec<u8>, header: &mut BatchHeader) {
 pub(crate) fn needs_filler(bytes: &[u8]) -> bool {
     let start = bytes.len().saturating_sub(1) / SECTOR * SECTOR;
     let last = bytes.get(start..).unwrap_or_default();
-    0 < start && last.iter().map(|byte| byte.count_ones()).sum::<u32>() == 1
+    start > 0 && last.iter().map(|byte| byte.count_ones()).sum::<u32>() == 1
 }
 
 /// Writes the header of an encoded batch, once its file and number are known.

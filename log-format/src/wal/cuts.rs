@@ -17,7 +17,7 @@ pub(super) fn forget<D: Disk>(disk: &D, directory: &Path, upto: LogIndex) -> Res
             forgotten += 1;
         }
     }
-    if 0 < forgotten {
+    if forgotten > 0 {
         disk.sync_dir(directory)?;
     }
     Ok(forgotten)
@@ -34,7 +34,7 @@ fn last_named<F: DiskFile>(file: &F) -> Result<LogIndex, DiskError> {
             Err(error) if error.operation == Operation::Read => {}
             read => {
                 read?;
-                let header = BatchHeader::read(&sector).filter(|header| 0 < header.entries());
+                let header = BatchHeader::read(&sector).filter(|header| header.entries() > 0);
                 last = last.max(header.map_or(LogIndex::default(), |header| header.last));
             }
         }

@@ -167,7 +167,7 @@ impl<D: Disk> Spares<D> {
     /// Does one step. A full disk is an error: the reserve is not for files that are not needed
     /// yet.
     pub(crate) fn step(&mut self) -> Result<SpareProgress, DiskError> {
-        if POOL <= self.ready.len() {
+        if self.ready.len() >= POOL {
             return self.drop_retired();
         }
         let making = match self.making.take() {
@@ -189,7 +189,7 @@ impl<D: Disk> Spares<D> {
     /// durable. The file is zeroed once no reader has it open.
     pub(crate) fn recycle(&mut self, path: &Path, file: Arc<D::File>) -> Result<(), DiskError> {
         let coming = self.ready.len() + usize::from(self.making.is_some()) + self.retired.len();
-        if POOL <= coming || file.length()? != self.file_bytes {
+        if coming >= POOL || file.length()? != self.file_bytes {
             return self.disk.remove(path);
         }
         let number = self.take_number();

@@ -336,5 +336,5 @@ impl<F: DiskFile> Walk<F> {
 }
 
 fn range(header: &BatchHeader) -> Option<(LogIndex, LogIndex)> {
-    (0 < header.entries()).then_some((header.first, header.last))
+    (header.entries() > 0).then_some((header.first, header.last))
 }

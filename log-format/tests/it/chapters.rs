@@ -66,7 +66,7 @@ fn killed_at_every_change_of_the_disk_it_is_built_to_the_same_seal() {
         }
         changes += 1;
     }
-    assert!(15 < changes, "every file is written, synced and renamed: {changes} changes");
+    assert!(changes > 15, "every file is written, synced and renamed: {changes} changes");
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn a_log_on_real_files_survives_its_process() {
         entries.iter().map(|entry| entry.index.get()).collect::<Vec<_>>(),
         (1..=41).collect::<Vec<_>>()
     );
-    assert!(0 < disk.free_space(&data).unwrap());
+    assert!(disk.free_space(&data).unwrap() > 0);
 }
 
 #[test]

@@ -322,7 +322,7 @@ fn every_golden_payload_can_be_taken_apart_by_the_page() {
     let payloads = payloads();
     let seen: BTreeSet<_> =
         payloads.iter().flat_map(|payload| page.take_apart(payload).into_keys()).collect();
-    assert!(Kind::ALL.len() <= payloads.len());
+    assert!(payloads.len() >= Kind::ALL.len());
     let unseen: Vec<_> = page.variants().difference(&seen).cloned().collect();
     assert_eq!(unseen, Vec::<String>::new(), "no golden payload holds these variants");
 }

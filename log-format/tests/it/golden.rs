@@ -86,7 +86,7 @@ fn every_golden_payload_decodes_whatever_its_schema() {
         }
         decoded += 1;
     }
-    assert!(Kind::ALL.len() <= decoded);
+    assert!(decoded >= Kind::ALL.len());
 }
 
 #[test]

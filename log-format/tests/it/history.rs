@@ -35,9 +35,9 @@ struct Host {
 fn retired_entries_come_from_chapters_and_the_rest_from_the_log() {
     let mut host = Host::with_entries();
     let seal = host.seal(None, 12);
-    assert!(0 < host.wal.retire(seal.last.index.next()).unwrap());
+    assert!(host.wal.retire(seal.last.index.next()).unwrap() > 0);
     let history = host.history();
-    assert!(LogIndex::new(1) < history.wal().first_index());
+    assert!(history.wal().first_index() > LogIndex::new(1));
     let all: Vec<LogEntry> =
         history.iter(LogIndex::new(1), history.wal().last().index.next()).map(Result::unwrap).collect();
     assert_eq!(all, host.written);

@@ -174,7 +174,7 @@ proptest! {
         let last_batch = last_batch_offset(&disk, path);
         let bytes = if last { last_batch } else { used_bytes(&disk, path) };
         let sectors = usize::try_from(bytes / 512).expect("small");
-        prop_assume!(0 < sectors);
+        prop_assume!(sectors > 0);
         prop_assert!(disk.overwrite(path, sector.index(sectors) as u64 * 512, &[0; 512]));
         check_damaged(&disk, blocks, &model)?;
     }
@@ -318,7 +318,7 @@ fn append(wal: &mut Wal<MemoryDisk>, model: &mut Model, step: &Step) -> bool {
 /// losing it and its rotting look the same.
 fn entry(index: u64, term: Term, length: usize, zeros: usize) -> LogEntry {
     let byte = |at: usize| {
-        let is_zero = 200 <= at % (zeros + 200) && at + 40 < length;
+        let is_zero = at % (zeros + 200) >= 200 && at + 40 < length;
         let value = (at as u64).wrapping_mul(31).wrapping_add(index * 7 + term.get()) as u8;
         if is_zero { 0 } else { value | 0x11 }
     };

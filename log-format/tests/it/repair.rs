@@ -40,7 +40,7 @@ fn every_byte_of_a_log_is_noticed_and_repaired_from_a_peer() {
     }
     assert_eq!(repaired + scrubbed + torn, FILE_BYTES * log.files.len() as u64);
     println!("{repaired} repaired, {scrubbed} made zero again, {torn} taken for a torn tail");
-    assert!([repaired, scrubbed, torn].iter().all(|count| 1_000 < *count));
+    assert!([repaired, scrubbed, torn].iter().all(|count| *count > 1_000));
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     let loss = repair::accept_tail_loss(&*log.disk, data(), &identity()).expect("cut the log");
     assert_eq!((loss.last.index, loss.commit), (LogIndex::new(2), LogIndex::new(2)));
     assert_eq!(loss.damage.entries, Some((LogIndex::new(3), LogIndex::new(3))));
-    assert!(LogIndex::new(3) < loss.lost_upto && 4_096 < loss.bytes, "{loss:?}");
+    assert!(loss.lost_upto > LogIndex::new(3) && loss.bytes > 4_096, "{loss:?}");
     assert_eq!(loss.copies.len(), log.files.len() - 1);
     let cut = loss.copies.last().expect("a copy");
     assert!(cut.ends_with("0000000000000002.wal.1.cut"), "{}", cut.display());
@@ -255,7 +255,7 @@ impl Log {
             .filter(|name| name.ends_with(".wal"))
             .map(|name| Path::new("/data/wal").join(name))
             .collect();
-        assert!(4 <= files.len());
+        assert!(files.len() >= 4);
         let contents = files.iter().map(|file| disk.contents(file).expect("a log file")).collect();
         Self { disk, files, contents, peer: peer() }
     }
@@ -285,7 +285,7 @@ impl Log {
                 assert!(!report.is_sound(), "{place}");
                 Outcome::Scrubbed
             }
-            (0, TailEnd::Torn { zeroed_bytes, .. }, []) if 0 < zeroed_bytes => Outcome::Torn,
+            (0, TailEnd::Torn { zeroed_bytes, .. }, []) if zeroed_bytes > 0 => Outcome::Torn,
             other => panic!("{place}: {other:?}"),
         };
         drop(wal);

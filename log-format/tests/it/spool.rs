@@ -114,7 +114,7 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
         disk.crash(changes);
         let items = items(&open_with(&disk, options).0, 1);
         let dropped: u64 = gaps(&items).iter().filter_map(|gap| gap.count).sum();
-        assert!(5 <= kept(&items).len() as u64 + dropped, "after {changes} changes: {items:?}");
+        assert!(kept(&items).len() as u64 + dropped >= 5, "after {changes} changes: {items:?}");
         if is_over {
             assert_ne!(dropped, 0, "{items:?}");
             return;
@@ -357,12 +357,12 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
     }
     drop(spool);
     let files = files(&disk);
-    assert!(2 <= files.len());
+    assert!(files.len() >= 2);
     let mut lost = 0;
     for file in &files {
         for byte in 0..OPTIONS.file_bytes {
             // Every byte of headers, every seventh of the rest.
-            if 128 < byte % BLOCK && byte % 7 != 0 {
+            if byte % BLOCK > 128 && byte % 7 != 0 {
                 continue;
             }
             let disk = Arc::new(disk.fork());
@@ -390,7 +390,7 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
             );
         }
     }
-    assert!(0 < lost);
+    assert!(lost > 0);
 }
 
 proptest! {

@@ -34,12 +34,12 @@ use super::{Findings, LeaseGate, Orders, SipTarget, WatchedServer};
 const URGENT_INTERVAL: Duration = Duration::from_millis(200);
 /// How often a gateway is probed while a failover or a lease's reopening depends on every answer.
 const CLOSE_INTERVAL: Duration = Duration::from_millis(400);
-/// This many probes of the agent's ARP budget go to servers before any goes to a gateway.
+/// The number of probes in the ARP budget that go to servers before any goes to a gateway.
 const SERVERS_FIRST: usize = 2;
 /// The maximum share of the budget for servers, so that a gateway's probe never waits long.
 const SERVERS_AT_MOST: usize = 4;
-/// When the budget is short, a gateway that servers depend on is asked so many times as often as
-/// another.
+/// When the budget is short, a gateway that servers depend on is probed this many times as often as
+/// other gateways.
 const NEEDED_WEIGHT: u32 = 8;
 
 /// The purpose of a frame between two agents.
@@ -60,7 +60,7 @@ pub enum NoticeKind {
 /// A frame that an agent sends or receives on a probe port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// An ARP request or a neighbour solicitation, for one MAC address or for all.
+    /// An ARP request or a neighbour solicitation, sent to one MAC address or broadcast.
     WhoHas(IpAddr, Option<Mac>),
     /// A marked `WhoHas` for a server's MAC address. The server's port drops it while it is mute.
     WhoServes(IpAddr, Mac),
@@ -86,9 +86,9 @@ pub enum Frame {
 pub enum AgentAction {
     /// Send a frame on the network with this name.
     Send(String, Frame),
-    /// Let a server's lease count from this time.
+    /// Renew a server's lease, counting from this time.
     Renew(ServerId, Duration),
-    /// Let the kernel ignore the claims up to this epoch.
+    /// Make the kernel ignore claims up to this epoch.
     Confirm(ServerId, Epoch),
     /// Send an OPTIONS request from the host's own address.
     AskSip(SipTarget),
@@ -98,9 +98,9 @@ pub enum AgentAction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LocalServer {
     pub server: ServerId,
-    /// The name of its network.
+    /// The name of the server's network.
     pub network: String,
-    /// Its address there.
+    /// The server's address on that network.
     pub address: IpAddr,
     /// The kernel's state, which may be a moment old.
     pub gate: LeaseGate,
@@ -142,7 +142,7 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Takes new orders. They name only the networks whose probe port exists.
+    /// Applies new orders, which must name only networks whose probe port exists.
     pub fn order(&mut self, orders: &Orders, now: Duration) {
         self.host = orders.host;
         let mut before = std::mem::take(&mut self.probes);

@@ -13,7 +13,7 @@ pub const AGENT_SHARE: usize = 6;
 pub const SERVICE_SHARE: usize = 4;
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// The times of the frames of the last second and of those that wait, the oldest first.
+/// The send times of the last second's frames and of the frames that are waiting, oldest first.
 #[derive(Debug, Clone, Default)]
 pub struct ArpBudget(VecDeque<Duration>);
 
@@ -27,7 +27,7 @@ impl ArpBudget {
         self.next_free_at(limit, now) <= now
     }
 
-    /// Books a frame, and returns when it may be sent.
+    /// Reserves budget for a frame, and returns when the frame may be sent.
     pub fn book(&mut self, limit: usize, now: Duration) -> Duration {
         let free_at = self.next_free_at(limit, now);
         self.0.retain(|at| now < *at + WINDOW);

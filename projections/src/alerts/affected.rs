@@ -113,7 +113,7 @@ pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<
 /// A summary of the alert in about a dozen words, with the failover outcomes of these servers.
 pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
     let trouble = alert.text.split("; ").next().unwrap_or_default();
-    let is_too_long = MAX_HEADLINE_WORDS < trouble.split(' ').count();
+    let is_too_long = trouble.split(' ').count() > MAX_HEADLINE_WORDS;
     let trouble = if is_too_long && let Some(kind) = AlertKind::of(alert) {
         format!("{}: {}", alert.subject.name, kind.title())
     } else { trouble.to_owned() };

@@ -50,7 +50,7 @@ fn not_issued(
         Some(issued) if issued.expires_at <= shown.now => {
             (AlertKind::CertificateExpired, format!("the certificate for {name} has expired"))
         }
-        Some(issued) if failed.is_some() || TIME_FOR_RENEWAL < shown.now.since(issued.renew_at) => (
+        Some(issued) if failed.is_some() || shown.now.since(issued.renew_at) > TIME_FOR_RENEWAL => (
             AlertKind::CertificateFailing,
             format!("the certificate for {name} is not renewed, and expires {}", moment(issued.expires_at)),
         ),

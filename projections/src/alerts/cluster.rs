@@ -66,7 +66,7 @@ fn unsent(views: &ReadModels) -> Option<Alert> {
             troubles.push(trouble.to_owned());
         }
     }
-    if 0 < failed {
+    if failed > 0 {
         troubles.push(format!("{failed} message{} could not be sent", if failed == 1 { "" } else { "s" }));
     }
     let remedy = "`palisade mail queue` says why";

@@ -249,7 +249,7 @@ fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
         )
     };
     server.profile.exclusion != BackupExclusion::Always
-        && TIME_FOR_A_FIRST_COPY < shown.now.since(server.created_at)
+        && shown.now.since(server.created_at) > TIME_FOR_A_FIRST_COPY
         && !shown.compute.points_of(server.id).iter().any(is_copy)
 }
 

@@ -126,7 +126,7 @@ impl DirectAlerts {
         }
         let ready = self.outbox.waiting.iter().filter(|message| {
             message.to.is_some() == (channel == Channel::Mail)
-                && (message.due <= now || MAX_RETRY_DELAY < message.due.since(now))
+                && (message.due <= now || message.due.since(now) > MAX_RETRY_DELAY)
                 && (message.is_end || self.found.contains_key(&message.alert.id))
         });
         let Some(first) = ready.clone().min_by_key(|message| message.due) else { return Vec::new() };
@@ -262,7 +262,7 @@ mod tests {
             assert_eq!(host.run(&no_leader(), 2 * 86_400).len(), attempts);
         }
         let mut host = Host { failure: Some(FailureScope::Server), ..Host::new() };
-        assert!(1 < host.run(&no_leader(), 100).len());
+        assert!(host.run(&no_leader(), 100).len() > 1);
         host.failure = None;
         assert!(host.run(&[], 600).is_empty() && !host.alerts.outbox().has_waiting());
     }

@@ -204,7 +204,7 @@ fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<
             unprotected.push(ended);
         } else if test.outcome != TestOutcome::Passed {
             untested.push(ended);
-        } else if TEST_IS_OLD_DAYS * DAY < now.since(test.at) {
+        } else if now.since(test.at) > TEST_IS_OLD_DAYS * DAY {
             untested.push(format!("{system} was last tested on {:.10}", test.at.to_string()));
         }
     }

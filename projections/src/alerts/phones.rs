@@ -68,12 +68,12 @@ impl PhoneFacts {
     /// run.
     pub fn judge_return(count: Option<&PhonesBack>, run: Option<Duration>) -> Outcome<PhonesBack> {
         let is_missed = |count: &&PhonesBack| {
-            count.offices.iter().any(|office| MISSED_PHONES <= office.phones)
+            count.offices.iter().any(|office| office.phones >= MISSED_PHONES)
                 || count.missing() == count.phones
         };
         match (count.filter(is_missed), run) {
             (None, Some(_)) => Outcome::Works,
-            (Some(count), Some(run)) if PhonesBack::WAIT <= run => Outcome::Fails(count.clone()),
+            (Some(count), Some(run)) if run >= PhonesBack::WAIT => Outcome::Fails(count.clone()),
             (Some(_), _) | (None, None) => Outcome::Unknown,
         }
     }

@@ -59,7 +59,7 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
         return Some(with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail));
     }
     let is_late =
-        MAX_DELAY_OF_STATE < state.state_overdue(shown.now)? && !shown.compute.is_repository_busy(name);
+        state.state_overdue(shown.now)? > MAX_DELAY_OF_STATE && !shown.compute.is_repository_busy(name);
     let text = format!("dataset {name}: the cluster's state is not backed up");
     let remedy = "`palisade doctor` on the dataset's host shows the error of the task state_backup";
     is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
@@ -110,7 +110,7 @@ fn late_source(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget) -> Op
     let name = &state.site.name;
     let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
     let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();
-    (is_expected && MAX_SILENCE_OF_SOURCE < shown.now.since(newest)).then(|| {
+    (is_expected && shown.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
         let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());
         let text = format!("the source {name} has sent no recovery point for more than {limit}");
         about.alert(

@@ -124,7 +124,7 @@ impl Tracker {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
                 let since = before.get(&alert.id).copied().unwrap_or(now);
                 self.gone.insert(alert.id.clone(), since);
-                if !is_flapping(log, &alert.id, now) || CALM_AFTER_FLAPPING <= now.since(since) {
+                if !is_flapping(log, &alert.id, now) || now.since(since) >= CALM_AFTER_FLAPPING {
                     ended.push(alert.clone());
                 }
             }

@@ -180,7 +180,7 @@ impl Record {
     fn add_answer(&mut self, noted: &RequestNoted) {
         self.http_status = Some(noted.status);
         self.error_code = Some(noted.code.visible()).filter(|code| !code.is_empty());
-        if LATE < self.at.since(noted.at) {
+        if self.at.since(noted.at) > LATE {
             self.changes.push(Change::to("at", noted.at.to_string()));
         }
         if noted.left_out != 0 {

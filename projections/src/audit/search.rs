@@ -178,7 +178,7 @@ impl Index {
                 if !record.as_ref().is_some_and(|record| query.filter.fits_record(record)) {
                     continue;
                 }
-                let is_full = query.most <= found.records.len() || MAX_BYTES <= bytes;
+                let is_full = query.most <= found.records.len() || bytes >= MAX_BYTES;
                 if is_full {
                     return Ok(Found { next: Some(seq), ..found });
                 }
@@ -229,7 +229,7 @@ impl Index {
         if span.seal.is_some() {
             let summary = || Summary::of(entries.iter().map(|(_, envelope)| envelope));
             self.summaries.entry(span.first).or_insert_with(summary);
-            if MAX_SUMMARIES < self.summaries.len() {
+            if self.summaries.len() > MAX_SUMMARIES {
                 self.summaries.pop_first();
             }
         }
@@ -253,7 +253,7 @@ impl Index {
             }
             self.read(log, &span)?;
             *read += span.cost();
-            if MAX_READ <= *read {
+            if *read >= MAX_READ {
                 break;
             }
         }

@@ -72,7 +72,7 @@ impl Values {
 
     fn note_event(&mut self, index: LogIndex, event: &Event) {
         let Some(target) = main_target(event) else { return };
-        if MAX_CHANGES <= self.states.len() {
+        if self.states.len() >= MAX_CHANGES {
             self.full_at = Some(self.full_at.map_or(index, |full| full.min(index)));
             return;
         }

@@ -519,7 +519,7 @@ impl CommandBody {
 /// are derived from it and from their position.
 pub fn block_id(command: CommandId, position: u16) -> BlockId {
     let mut id = command.get();
-    if 0 < position {
+    if position > 0 {
         let hash = Sha256::new().chain_update(id).chain_update(position.to_be_bytes()).finalize();
         for (byte, hashed) in id.iter_mut().zip(hash) { *byte = hashed; }
     }

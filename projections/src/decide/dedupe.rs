@@ -134,7 +134,7 @@ impl Dedupe {
     /// many.
     fn held(&mut self, index: LogIndex, origin: &Origin) -> &mut Acknowledged {
         let key = (origin.host, origin.incarnation);
-        if !self.origins.contains_key(&key) && MAX_ORIGINS <= self.origins.len() {
+        if !self.origins.contains_key(&key) && self.origins.len() >= MAX_ORIGINS {
             let oldest = self.origins.iter().min_by_key(|(_, held)| held.index).map(|(key, _)| *key);
             if let Some(key) = oldest {
                 self.origins.remove(&key);

@@ -86,7 +86,7 @@ impl Edits {
         for gone in events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved)) {
             edited_resource(gone).and_then(|edited_resource| self.last.remove(&edited_resource));
         }
-        if MAX_EDITED < self.last.len() {
+        if self.last.len() > MAX_EDITED {
             let mut entries = Vec::from_iter(self.last.values().map(|(at, _)| *at));
             let middle = *entries.select_nth_unstable(MAX_EDITED / 2).1;
             self.last.retain(|_, (at, _)| middle < *at);

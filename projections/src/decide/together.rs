@@ -16,7 +16,7 @@ pub(super) fn decide(
     parts: Vec<Part>,
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
-    if MAX_PARTS < parts.len() {
+    if parts.len() > MAX_PARTS {
         return Err(Rejection::TooMany { field: "parts", count: parts.len(), limit: MAX_PARTS });
     }
     let mut draft = model.clone();

@@ -14,7 +14,7 @@ pub fn list(bytes: &[u8]) {
     for list in [AddressList::Allow, AddressList::Deny] {
         let mut last = 0;
         let summary = read(bytes, Wanted { list, set: None, is_plain: false }, &mut |line, found| {
-            assert!(0 < line);
+            assert!(line > 0);
             assert!(found.ok().is_none_or(|entry| entry.range.networks().next().is_some()));
             last = last.max(line);
         });

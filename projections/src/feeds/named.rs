@@ -113,7 +113,7 @@ impl Pages {
         let mut is_too_long = false;
         let summary = lists::read(file, wanted, &mut |line, found| {
             let FeedEntries { v4, v6, networks } = &self.named;
-            is_too_long |= MOST_UNSETTLED < networks.len() || MOST_UNSETTLED * 4 < v4.len() + v6.len();
+            is_too_long |= networks.len() > MOST_UNSETTLED || v4.len() + v6.len() > MOST_UNSETTLED * 4;
             match found {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
@@ -152,7 +152,7 @@ impl Pages {
         if named.is_empty() {
             return Err(FeedFileError::Empty);
         }
-        if MAX_ADDRESSES < named.v4.len().max(named.v6.len()) || MAX_NETWORKS < named.networks.len() {
+        if named.v4.len().max(named.v6.len()) > MAX_ADDRESSES || named.networks.len() > MAX_NETWORKS {
             return Err(FeedFileError::TooLong);
         }
         if named.covers_too_much() {
@@ -180,11 +180,11 @@ fn is_plausible(range: AddressRange, spared: &[IpNet]) -> bool {
 fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
     let meets = |other: &IpNet| other.contains(network) || network.contains(other);
     let is_anybody = match network {
-        IpNet::V4(network) => SHORTEST_V4 <= network.prefix_len() && !is_reserved(network),
+        IpNet::V4(network) => network.prefix_len() >= SHORTEST_V4 && !is_reserved(network),
         IpNet::V6(network) => {
             let (segments, length) = GLOBAL_V6;
             let global = Ipv6Net::new(Ipv6Addr::from(segments), length);
-            SHORTEST_V6 <= network.prefix_len() && global.is_ok_and(|global| global.contains(network))
+            network.prefix_len() >= SHORTEST_V6 && global.is_ok_and(|global| global.contains(network))
         }
     };
     is_anybody && !spared.iter().any(meets)
@@ -288,7 +288,7 @@ impl FeedEntries {
         };
         let v4 = held(32, |network| matches!(network, IpNet::V4(_)));
         let v6 = held(128, |network| matches!(network, IpNet::V6(_)));
-        (1_u128 << (32 - MOST_HELD)) < v4 || (1_u128 << (125 - MOST_HELD)) < v6
+        v4 > (1_u128 << (32 - MOST_HELD)) || v6 > (1_u128 << (125 - MOST_HELD))
     }
 }
 

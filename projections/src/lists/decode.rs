@@ -26,7 +26,7 @@ pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     }
     let mut decoded = user_text::decode(file);
     let is_binary = |character: &char| matches!(character, '\u{1}'..='\u{8}' | '\u{e}'..='\u{19}');
-    if PROBE / 32 < decoded.text.chars().take(PROBE).filter(is_binary).count() {
+    if decoded.text.chars().take(PROBE).filter(is_binary).count() > PROBE / 32 {
         return Err(Unreadable::NotText("not text; save the list as text, CSV or JSON, in UTF-8"));
     }
     if decoded.bad_line.is_some() || decoded.text.contains(needs_cleaning) {

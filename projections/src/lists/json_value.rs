@@ -32,7 +32,7 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
 fn length(text: &str) -> Option<usize> {
     if !text.starts_with(['{', '[', '"', '\'']) {
         let end = text.find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
-        return Some(end.unwrap_or(text.len())).filter(|end| 0 < *end);
+        return Some(end.unwrap_or(text.len())).filter(|end| *end > 0);
     }
     let mut open = Vec::new();
     let mut quote = None;

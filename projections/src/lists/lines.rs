@@ -77,7 +77,7 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
 /// Recognises a heading such as `[whitelist]` or `IP address`, and returns its verdict for the
 /// lines below.
 fn heading(line: &str, place: usize) -> Option<Option<Verdict>> {
-    if 3 < words(line).count() || line.contains(['.', '/']) {
+    if words(line).count() > 3 || line.contains(['.', '/']) {
         return None;
     }
     let role = Role::of(line, true);
@@ -95,7 +95,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> + Clone {
 /// used by mistake.
 fn first_range(text: &str) -> Option<(&str, AddressRange)> {
     let is_mistyped =
-        |word: &str| word.starts_with(|first: char| first.is_ascii_digit()) && 3 < word.split('.').count();
+        |word: &str| word.starts_with(|first: char| first.is_ascii_digit()) && word.split('.').count() > 3;
     let found = words(text).map(|word| {
         let labelled = || word.split_once(':').map(|(_, rest)| rest).filter(|rest| !rest.contains(':'));
         match AddressRange::parse(word) {
@@ -129,12 +129,12 @@ fn second_column(head: &str) -> Second {
         }
     }
     let is_aligned = pairs.iter().flatten().any(|range| range.is_aligned());
-    let are_near = 1 < pairs.len() && pairs.iter().all(|range| range.is_some_and(AddressRange::is_near));
+    let are_near = pairs.len() > 1 && pairs.iter().all(|range| range.is_some_and(AddressRange::is_near));
     if !has_list && (is_aligned || are_near) {
         Second::Last
     } else if has_list || (lines == 1 && pairs.len() == 1) {
         Second::Entry
-    } else if 0 < lengths && lengths == lines {
+    } else if lengths > 0 && lengths == lines {
         Second::Length
     } else {
         Second::Unknown
@@ -260,7 +260,7 @@ impl<'a> Line<'a> {
         let verdict = { actions }
             .find(|verdict| *verdict != Verdict::Neither)
             .or(has("limit log").then_some(Verdict::Neither));
-        let is_prose = MOST_IN_FRONT < front.split_whitespace().count() || has("from by on at for is");
+        let is_prose = front.split_whitespace().count() > MOST_IN_FRONT || has("from by on at for is");
         if verdict.is_none()
             && is_prose
             && !front.trim_end_matches([' ', '"']).ends_with([',', ';', '\t', '|'])

@@ -25,7 +25,7 @@ struct Uses(BTreeMap<String, Verdict>);
 
 impl Uses {
     fn add(&mut self, operand: &str, verdict: Verdict) {
-        if MOST_SETS <= self.0.len() { return; }
+        if self.0.len() >= MOST_SETS { return; }
         let Some(set) = operand.strip_prefix(['@', '$']) else { return };
         // A rule that drops everything outside a set makes that set an allowlist.
         let verdict = if verdict == Verdict::Excepted { Verdict::Allow } else { verdict };

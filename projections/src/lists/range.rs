@@ -60,7 +60,7 @@ impl AddressRange {
         let bits =
             if self.first.is_ipv4() { 32_u8.saturating_sub(length_v4) } else { 128 - length_v6.min(128) };
         let more = number(self.last) - number(self.first);
-        more.checked_shr(u32::from(bits)).is_some_and(|over| 0 < over)
+        more.checked_shr(u32::from(bits)).is_some_and(|over| over > 0)
     }
 
     /// The address in `203.0.113.7/24`, which may mean that address or its network.
@@ -78,7 +78,7 @@ impl AddressRange {
     pub(super) fn is_aligned(self) -> bool {
         let first = number(self.first);
         let last = number(self.last);
-        let is_network = self.networks().nth(1).is_none() && 7 <= last - first;
+        let is_network = self.networks().nth(1).is_none() && last - first >= 7;
         is_network || (first & 0xff == 0 && last & 0xff == 0xff)
     }
 
@@ -177,7 +177,7 @@ pub(super) fn masked(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
     let (IpAddr::V4(_), IpAddr::V4(mask)) = (address, mask) else { return None };
     let length = |mask: u32| {
         let ones = mask.leading_ones();
-        (ones + mask.trailing_zeros() == 32 && 8 <= ones).then_some(ones)
+        (ones + mask.trailing_zeros() == 32 && ones >= 8).then_some(ones)
     };
     let length = length(mask.to_bits()).or_else(|| length(!mask.to_bits()))?;
     IpNet::new(address, u8::try_from(length).ok()?).ok().map(AddressRange::of)

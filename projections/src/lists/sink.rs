@@ -186,7 +186,7 @@ impl<'a> Sink<'a> {
         let has = format!("it has {}", if sets.is_empty() { "none".to_owned() } else { sets.join(", ") });
         match self.wanted.set {
             Some(set) if !self.has_wanted_set => return Err(Unreadable::NoSuchSet(quoted(set), has)),
-            None if 1 < sets.len() => self.remark(&format!("the file has several sets: {}", sets.join(", "))),
+            None if sets.len() > 1 => self.remark(&format!("the file has several sets: {}", sets.join(", "))),
             Some(_) | None => {}
         }
         let Self { text, remarks, is_sentence, next_page, .. } = self;

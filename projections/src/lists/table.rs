@@ -85,11 +85,11 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
         let is_heading = match cut {
             _ if names.len() < 2 || names.iter().any(|name| is_address(name)) => false,
             Cut::At(_) if is_comment(line) => {
-                is_first && names_address && is_as_wide && 1 < known.len() && fits(text, cut)
+                is_first && names_address && is_as_wide && known.len() > 1 && fits(text, cut)
             }
             // Lines above the header may contain an address, such as the server's.
             Cut::At(_) if !is_first => {
-                names_address && 1 < known.len() && data.iter().take_while(|row| **row < place).count() < 3
+                names_address && known.len() > 1 && data.iter().take_while(|row| **row < place).count() < 3
             }
             Cut::At(_) => names_address || (is_as_wide && data.first() == Some(&(place + 1))),
             Cut::Spaces => is_first && !is_comment(line) && names_address && known.len() == names.len(),
@@ -112,7 +112,7 @@ fn unnamed(text: &str) -> Option<Table> {
         // A semicolon between spaces begins a note.
         let rows = cut.rows(text).filter(|(line, _)| !is_comment(line) && !line.contains(" ; "));
         let is_entry =
-            |row: &Row<'_>| 1 < row.len() && row.first().and_then(|cell| AddressRange::parse(cell)).is_some();
+            |row: &Row<'_>| row.len() > 1 && row.first().and_then(|cell| AddressRange::parse(cell)).is_some();
         let rows: Vec<_> = rows.take(SAMPLE).map(|(_, row)| row).filter(is_entry).collect();
         let is_left_empty = cells(&rows, 1).next().is_none() && cells(&rows, 2).next().is_some();
         let has_ends = cells(&rows, 1).any(is_time) || (is_left_empty && !cells(&rows, 2).any(is_time));

@@ -71,7 +71,7 @@ impl End {
 
     /// Parses as [`Self::parse`] does, but reads a bare number as seconds, as after `timeout`.
     pub(super) fn lasting(text: &str, order: Option<Order>) -> Self {
-        let seconds = text.trim().parse().ok().filter(|seconds| 0 < *seconds);
+        let seconds = text.trim().parse().ok().filter(|seconds| *seconds > 0);
         seconds.map_or_else(|| Self::parse(text, order), |seconds| Self::After(Duration::from_secs(seconds)))
     }
 }
@@ -175,7 +175,7 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
 /// negative one.
 fn duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
-    if LONGEST < text.len() { return None; }
+    if text.len() > LONGEST { return None; }
     let mut rest = text.trim_start_matches('-');
     let mut seconds = 0.0;
     while !rest.is_empty() {

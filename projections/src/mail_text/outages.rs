@@ -54,7 +54,7 @@ impl Writer<'_> {
             .fact("Because", outage.cause.describe())
             .fact(
                 "Calls cut",
-                calls_cut.filter(|calls| 0 < *calls).map(|calls| calls.to_string()).unwrap_or_default(),
+                calls_cut.filter(|calls| *calls > 0).map(|calls| calls.to_string()).unwrap_or_default(),
             )
             .link("Open the console", self.url(&format!("/servers/{}", outage.subject.id)))
     }
@@ -110,11 +110,11 @@ impl Writer<'_> {
         let rows = [head].into_iter().chain(records.iter().take(MAX_ROWS).map(cells)).collect();
         let mut mail = self.new_mail(title, at, lead).table(rows);
         for OutageRecord { outage, phones, .. } in records.iter().take(MAX_ROWS) {
-            if let Some(count) = phones.as_ref().filter(|count| 0 < count.missing()) {
+            if let Some(count) = phones.as_ref().filter(|count| count.missing() > 0) {
                 mail = mail.note(format!("{}: {count}.", visible(&outage.subject.name)));
             }
         }
-        if records.iter().filter_map(|record| record.phones.as_ref()).any(|count| 0 < count.unheard) {
+        if records.iter().filter_map(|record| record.phones.as_ref()).any(|count| count.unheard > 0) {
             mail = mail
                 .note("Some phones on UDP have sent nothing yet. They still ring, since their servers have their registrations.");
         }

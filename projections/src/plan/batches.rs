@@ -27,7 +27,7 @@ impl<T> Batch<T> {
     fn take(&mut self, now: Duration, is_complete: bool) -> Option<Vec<T>> {
         self.items.first()?;
         let is_due = *self.due.get_or_insert(now + LONGEST_WAIT) <= now;
-        (is_due || is_complete || MAX_RESULTS <= self.items.len()).then(|| {
+        (is_due || is_complete || self.items.len() >= MAX_RESULTS).then(|| {
             let sent = Vec::from_iter(self.items.drain(..self.items.len().min(MAX_RESULTS)));
             self.due = None;
             sent

@@ -59,7 +59,7 @@ pub fn inbound(
 ) -> Inbound {
     let mut proofs = BTreeMap::<IpAddr, Vec<KnownSourceState>>::new();
     if servers.iter().any(|server| server.profile.ports().names_phones()) {
-        for pair in known_sources.filter(|pair| 0 < pair.accounts) {
+        for pair in known_sources.filter(|pair| pair.accounts > 0) {
             proofs.entry(pair.system).or_default().push(pair);
         }
     }

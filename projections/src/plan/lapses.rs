@@ -75,11 +75,11 @@ impl Lapses {
                     self.is_off_network(compute, server, leader)
                         && compute.awaited_until(server.place.host).is_none_or(|end| end <= leader.log_now)
                 }
-                Some((OutageReason::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
+                Some((OutageReason::Pool, since)) => leader.log_now.since(since) >= FAULT_SETTLES,
                 // When a switch or a router comes back, the hosts regain their uplinks one after
                 // the other.
                 Some((OutageReason::Uplink, since)) => {
-                    FAULT_SETTLES <= leader.log_now.since(since.max(compute.uplink_back_at()))
+                    leader.log_now.since(since.max(compute.uplink_back_at())) >= FAULT_SETTLES
                 }
                 None => false,
             };

@@ -148,7 +148,7 @@ impl Meter {
         let has_jumped = known + CLOCK_TOLERANCE < lead;
         let left = if has_jumped { lead.min(LONGEST_DOUBT) } else { left.saturating_sub(passed) };
         self.doubt =
-            if CLOCK_TOLERANCE < lead && !left.is_zero() { (lead, left) } else { Default::default() };
+            if lead > CLOCK_TOLERANCE && !left.is_zero() { (lead, left) } else { Default::default() };
         passed
     }
 

@@ -396,7 +396,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
             .or_else(|| action_for_step(compute, task, step))
     })??;
     let is_scheduled =
-        |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && 60 <= plan.schedule.cycle_minutes;
+        |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && plan.schedule.cycle_minutes >= 60;
     let is_patient = task.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
     let pauses = if is_patient { SCHEDULED_RETRY_DELAYS_SECONDS } else { RETRY_DELAYS_SECONDS };
     let pause = task.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)).copied());

@@ -81,7 +81,7 @@ impl Stalls {
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
             let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
                 Some(_) => seen.is_keeping_up(now).then_some(None)?,
-                None if STALLED_AFTER <= lasted && is_expected => u32::try_from(lasted.as_secs()).ok(),
+                None if lasted >= STALLED_AFTER && is_expected => u32::try_from(lasted.as_secs()).ok(),
                 None => return None,
             };
             Some(Report::Fault(FaultObserved { host: *host, fault: HostFault::Stalled, seconds }))

@@ -116,7 +116,7 @@ impl Collector {
         let bytes = parts.iter().map(|part| part.bytes.len()).sum();
         self.records.push_back((bytes, parts.into_iter().map(Event::from).collect()));
         self.record_bytes += bytes;
-        while MAX_AUDIT_BYTES < self.record_bytes
+        while self.record_bytes > MAX_AUDIT_BYTES
             && let Some((bytes, _)) = self.records.pop_front()
         {
             self.record_bytes -= bytes;

@@ -51,12 +51,12 @@ impl Causes {
         if let Some(cause) = cause.copied() && events().all(|event| event.kind() != Kind::ChangeRequested)
         {
             self.of_entries.insert(index, cause);
-            if MAX_CAUSES < self.of_entries.len() {
+            if self.of_entries.len() > MAX_CAUSES {
                 self.of_entries.pop_first();
             }
         }
         self.sources.extend(events().flat_map(sources_in).map(|source| (source, index)));
-        if MAX_SOURCES < self.sources.len() {
+        if self.sources.len() > MAX_SOURCES {
             let mut entries = Vec::from_iter(self.sources.values().copied());
             let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
             self.sources

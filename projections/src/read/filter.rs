@@ -133,7 +133,7 @@ impl Dotted {
     fn new(text: &str) -> Option<Self> {
         let parts: Vec<&str> = text.split('.').collect();
         let is_digits = |part: &&str| part.bytes().all(|byte| byte.is_ascii_digit());
-        if 4 < parts.len() || !parts.iter().all(is_digits) {
+        if parts.len() > 4 || !parts.iter().all(is_digits) {
             return None;
         }
         let last = parts.len() - 1;

@@ -56,7 +56,7 @@ impl<'a> Hosting<'a> {
 
     /// Whether a recovery point's timestamp is in the future, because a host's clock was ahead.
     pub fn is_in_the_future(self, point: &event::RecoveryPoint) -> bool {
-        CLOCK_TOLERANCE < point.taken_at.since(self.now)
+        point.taken_at.since(self.now) > CLOCK_TOLERANCE
     }
 
     /// Whether a recovery point is older than `goal`, or of an unknown age.

@@ -131,7 +131,7 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
 
     fn deserialize_tuple<V: Visitor<'de>>(mut self, length: usize, visitor: V) -> Result<V::Value, Error> {
         let (value, names) = self.items(length, visitor)?;
-        let is_array = 2 < length && names.iter().all(|name| *name == names[0]);
+        let is_array = length > 2 && names.iter().all(|name| *name == names[0]);
         self.name.push_str(&if is_array {
             format!("[{}; {length}]", names[0])
         } else {

@@ -245,7 +245,7 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
     hours.sort_unstable();
     let seen: Vec<(u64, usize)> = rate
         .iter()
-        .filter(|bucket| 0 < bucket.attacks)
+        .filter(|bucket| bucket.attacks > 0)
         .map(|bucket| (bucket.since.nanos() / 3_600_000_000_000, bucket.attacks))
         .collect();
     if rate.windows(2).all(|pair| pair[1].since == pair[0].since.after(hour)) {

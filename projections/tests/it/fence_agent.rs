@@ -156,7 +156,7 @@ fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_s
 #[test]
 fn a_bad_link_leaves_the_server_on_the_network_once() {
     for seed in 1..=10 {
-        let loose_cable = |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || 20 * SECOND < step);
+        let loose_cable = |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * SECOND);
         let heavy_loss = |step| if step < 20 * SECOND { 3 } else { 100 };
         for (has_failed_over, serves) in [play(seed, loose_cable), play(seed, heavy_loss)] {
             assert_ne!(has_failed_over, serves, "{seed}");

@@ -241,7 +241,7 @@ fn check_plans(world: &World) {
             assert!(!whole.blocked.contains_key(&address) && !whole.soft_blocked.contains_key(&address));
         }
         let rows = world.views.denylist.rows_of(address, world.now).count();
-        assert!(!is_due || 0 < rows, "{address} is dropped and not shown");
+        assert!(!is_due || rows > 0, "{address} is dropped and not shown");
     }
     let (denied, blocked): (Vec<_>, Vec<_>) =
         world.views.denylist.rows(world.now).partition(|row| row.sanction == Sanction::Permanent);
@@ -305,13 +305,13 @@ fn check_facts(world: &World) {
         for recorded in &envelope.events {
             if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = &recorded.event {
                 let lasts = blocked.until.since(envelope.accepted_at);
-                assert!(Duration::ZERO < lasts);
+                assert!(lasts > Duration::ZERO);
                 if blocked.sanction == Sanction::SoftBlock {
                     assert_eq!(blocked.block_count, 0);
                     assert!(lasts <= Duration::from_secs(SOFT_BLOCK_SECONDS * 11 / 10));
                     assert!(lasts <= Duration::from_secs(300));
                 }
-                if 0 < blocked.block_count {
+                if blocked.block_count > 0 {
                     let steps = [3_600, 14_400, 86_400];
                     let step = steps[usize::try_from(blocked.block_count - 1).unwrap().min(2)];
                     let tenth = Duration::from_secs(step / 10);

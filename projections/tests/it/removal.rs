@@ -159,7 +159,7 @@ fn removing_a_rule_never_disables_another_one() {
                 let is_due = rules.drop(address, now);
                 assert_eq!(verdict.drops(), is_due, "seed {seed}: {address} is {verdict:?} after {steps:#?}");
                 let rows = world.views.denylist.rows_of(address, now).count();
-                assert!(!is_due || 0 < rows, "seed {seed}: no row says why {address} is dropped");
+                assert!(!is_due || rows > 0, "seed {seed}: no row says why {address} is dropped");
             }
             let kept = live(&world.plan, now);
             let whole = desired(&world.model, THIS, now);

@@ -368,9 +368,9 @@ fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
     for (index, byte) in value.iter().take(DIGITS + 1).enumerate() {
         match byte {
             b'0'..=b'9' if index < DIGITS => number = number * 10 + u32::from(byte - b'0'),
-            b' ' if 0 < index => {
+            b' ' if index > 0 => {
                 let method = value.get(index + 1..)?;
-                return method.first().is_some_and(|first| b' ' < *first).then_some(CSeq { number, method });
+                return method.first().is_some_and(|first| *first > b' ').then_some(CSeq { number, method });
             }
             _ => return None,
         }

@@ -269,7 +269,7 @@ pub(crate) const fn is_blank(byte: u8) -> bool {
 pub(crate) fn trim(bytes: &[u8]) -> &[u8] {
     match bytes {
         // Most values have no blanks.
-        [first, .., last] if b' ' < *first && b' ' < *last => bytes,
+        [first, .., last] if *first > b' ' && *last > b' ' => bytes,
         [] => bytes,
         _ => trim_both(bytes),
     }
@@ -285,8 +285,8 @@ fn trim_both(bytes: &[u8]) -> &[u8] {
 pub(crate) fn trim_start(bytes: &[u8]) -> &[u8] {
     // Nearly every value begins with one blank or none.
     match bytes {
-        [b' ', rest @ ..] if rest.first().is_some_and(|first| b' ' < *first) => return rest,
-        [first, ..] if b' ' < *first => return bytes,
+        [b' ', rest @ ..] if rest.first().is_some_and(|first| *first > b' ') => return rest,
+        [first, ..] if *first > b' ' => return bytes,
         _ => {}
     }
     let start = find_where(bytes, |byte| !is_blank(byte)).unwrap_or(bytes.len());
@@ -298,8 +298,8 @@ pub(crate) fn trim_start(bytes: &[u8]) -> &[u8] {
 pub(crate) fn trim_end(bytes: &[u8]) -> &[u8] {
     // Nearly every line ends with these two bytes, and other values with no blank.
     match bytes {
-        [rest @ .., b'\r', b'\n'] if rest.last().is_some_and(|last| b' ' < *last) => return rest,
-        [.., last] if b' ' < *last => return bytes,
+        [rest @ .., b'\r', b'\n'] if rest.last().is_some_and(|last| *last > b' ') => return rest,
+        [.., last] if *last > b' ' => return bytes,
         _ => {}
     }
     let end = find_last_where(bytes, |byte| !is_blank(byte)).map_or(0, |last| last + 1);

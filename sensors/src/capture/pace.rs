@@ -51,7 +51,7 @@ impl Pace {
     pub(super) fn note(&mut self, at: Timestamp) {
         // The clock of the frames may be set back.
         let passed = at.since(self.since).max(self.since.since(at));
-        if WINDOW <= passed {
+        if passed >= WINDOW {
             self.before = if passed < 2 * WINDOW { self.frames } else { 0 };
             self.since = at;
             self.frames = 0;

@@ -77,7 +77,7 @@ impl Countries {
             return Err(Unsuitable::Older { built_at, current: current.built_at() });
         }
         let percent = self.changed(current, sample_v4()).max(self.changed(current, sample_v6()));
-        if MAX_CHANGED_PERCENT < percent { Err(Unsuitable::Changed { percent }) } else { Ok(()) }
+        if percent > MAX_CHANGED_PERCENT { Err(Unsuitable::Changed { percent }) } else { Ok(()) }
     }
 
     /// The percentage of known addresses whose country differs between the databases.
@@ -189,7 +189,7 @@ mod tests {
             let poisoned = world(|at| code(if is_moved(at) { at + 1 } else { at }), days(1));
             match poisoned.examine(Some(&current), days(1)) {
                 Ok(()) => prop_assert!(share <= 224 / 4),
-                Err(Unsuitable::Changed { .. }) => prop_assert!(224 / 7 <= share),
+                Err(Unsuitable::Changed { .. }) => prop_assert!(share >= 224 / 7),
                 Err(other) => prop_assert!(false, "{other}"),
             }
         }

@@ -36,7 +36,7 @@ impl Agents {
         if let Some(known) = self.ids.get(&hash) {
             return *known;
         }
-        if MOST <= self.names.len() {
+        if self.names.len() >= MOST {
             return AgentId::default();
         }
         self.names.push(Text::new(agent));

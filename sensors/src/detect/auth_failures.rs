@@ -154,7 +154,7 @@ struct Gaps {
 
 impl AuthFailure {
     pub(super) const fn is_repeated(&self) -> bool {
-        0 < self.earlier
+        self.earlier > 0
     }
 
     /// Whether a legitimate phone may get this rejection just before it succeeds.
@@ -252,7 +252,7 @@ impl Striker {
     /// work: the only account that fails is refused once more, at the pace of a person.
     fn may_be_barred(&self, auth_failure: &AuthFailure) -> bool {
         let is_paced =
-            |tracked: &AccountFailures| tracked.account == Some(auth_failure.account) && RETRY_GAP <= auth_failure.at.since(tracked.last);
+            |tracked: &AccountFailures| tracked.account == Some(auth_failure.account) && auth_failure.at.since(tracked.last) >= RETRY_GAP;
         auth_failure.ambiguity == Ambiguity::Call
             && auth_failure.strength == Strength::Proven
             && self.by_account.iter().any(is_paced)
@@ -394,7 +394,7 @@ impl Striker {
     }
 
     pub(super) fn has_several_accounts(&self) -> bool {
-        1 < self.by_account.len()
+        self.by_account.len() > 1
     }
 
     /// Whether this looks like a telephone system with a wrong password for its trunk: one account
@@ -402,14 +402,14 @@ impl Striker {
     pub(super) fn is_like_trunk(&self) -> bool {
         let [AccountFailures { port, gaps, .. }] = self.by_account.as_slice() else { return false };
         port.is_some()
-            && STEADY_TRIES <= gaps.count + 1
+            && gaps.count + 1 >= STEADY_TRIES
             && gaps.are_over(TRUNK_GAP, Duration::ZERO)
             && gaps.are_even()
     }
 
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
     pub(super) fn whole(&self) -> Scope {
-        if HOSTS <= self.hosts.len() { Scope::Prefix(Subject::OWN) } else { Scope::Address }
+        if self.hosts.len() >= HOSTS { Scope::Prefix(Subject::OWN) } else { Scope::Address }
     }
 }
 
@@ -452,7 +452,7 @@ impl AccountFailures {
         let is_one_device = self.account.is_some() && (self.port.is_some() || self.is_connected);
         self.pace = match self.gaps.count + 1 {
             _ if !is_one_device
-                || STEADY_PER_MINUTE < recent
+                || recent > STEADY_PER_MINUTE
                 || !self.gaps.are_over(STEADY_GAP, LATE_TRY) =>
             {
                 Pace::Guessing
@@ -495,7 +495,7 @@ impl Gaps {
         let millis = u32::try_from(gap.as_millis()).unwrap_or(u32::MAX).min(LONGEST_GAP_MILLIS);
         let is_pause = self.are_over(STEADY_GAP, LATE_TRY)
             && self.sum.checked_div(self.count).is_some_and(|mean| mean * PAUSE_FACTOR < millis);
-        if MOST_GAPS <= self.count || is_pause {
+        if self.count >= MOST_GAPS || is_pause {
             return;
         }
         self.count += 1;
@@ -514,6 +514,6 @@ impl Gaps {
         let sum = u128::from(self.sum);
         let squares = u128::from(self.squares);
         let square = sum * sum;
-        0 < sum && (count * squares).saturating_sub(square) * 10_000 < square * 1_225
+        sum > 0 && (count * squares).saturating_sub(square) * 10_000 < square * 1_225
     }
 }

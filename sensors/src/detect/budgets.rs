@@ -194,7 +194,7 @@ impl BudgetCheck<'_> {
         let pace = striker.pace(auth_failure.account);
         let new_accounts = striker.by_account(Span::Minute, auth_failure.at).filter(|tracked| tracked.pace != Pace::Steady);
         let is_crowded =
-            || FEW_NEW_ACCOUNTS < new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(auth_failure.port)).count();
+            || new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(auth_failure.port)).count() > FEW_NEW_ACCOUNTS;
         let is_guess =
             pace == Pace::Guessing || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_used_up = is_guess && budget <= all.proven();

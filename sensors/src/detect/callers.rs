@@ -82,7 +82,7 @@ impl Callers {
     /// Whether the victim answered enough calls of the source lately.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
         let known = self.table.get(&(Subject::of(source), Subject::of_system(victim, self.key)));
-        known.is_some_and(|caller| CALLS <= caller.calls && now < caller.until)
+        known.is_some_and(|caller| caller.calls >= CALLS && now < caller.until)
     }
 
     /// Whether the victim answered any call of the source lately.
@@ -102,7 +102,7 @@ impl Callers {
 
 impl Caller {
     fn is_due(&mut self, now: Timestamp) -> bool {
-        let is_due = CALLS <= self.calls && self.due_at <= now;
+        let is_due = self.calls >= CALLS && self.due_at <= now;
         if is_due {
             self.due_at = now.after(LASTS / 2);
         }

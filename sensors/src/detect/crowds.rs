@@ -41,7 +41,7 @@ impl BudgetCheck<'_> {
         let count = self.striker.recent().count();
         let is_few = count < (self.limits.minute * TOGETHER) as usize;
         may_be_start
-            && CROWD <= count
+            && count >= CROWD
             && self.is_within_allowances()
             && (!is_unknown_source || self.has_few_failures())
             && (self.is_at_once() || (is_few && self.keeps_longer_budgets()))

@@ -45,7 +45,7 @@ impl Doorkeeper {
 
     /// Records the source, and returns whether it was already seen within the last minutes.
     pub(crate) fn knows(&mut self, subject: Subject, now: Timestamp) -> bool {
-        if GENERATION <= now.since(self.started) || FULL <= self.taken {
+        if now.since(self.started) >= GENERATION || self.taken >= FULL {
             self.rotate(now);
         }
         let hash = self.key.hash(Purpose::Source).long(subject.number()).finish();

@@ -43,7 +43,7 @@ fn is_sipvicious(tag: &[u8]) -> bool {
             _ => return false,
         }
     }
-    0 < parts.0 && SIPVICIOUS_DIGITS <= parts.1
+    parts.0 > 0 && parts.1 >= SIPVICIOUS_DIGITS
 }
 
 /// sippts: a branch of 71 lower-case letters and digits, a tag of 8 and a Call-ID of 32 hexadecimal

@@ -36,7 +36,7 @@ fn has_code(user: &[u8]) -> bool {
         }
     }
     // One quotation mark may be part of a name, such as O'Brien.
-    1 < quotes
+    quotes > 1
 }
 
 /// The size of the search window, which fits the longest of [`MARKS`].

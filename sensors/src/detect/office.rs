@@ -97,7 +97,7 @@ impl Failures {
         let replaced_closed_at = self.closed_at.max(self.replaced_closed_at);
         let is_recent = self.second_line_account(now).is_some()
             || now.saturating_sub(replaced_closed_at) < HOUR
-            || 0 < self.returns.used(now);
+            || self.returns.used(now) > 0;
         let Self { second, second_account, returns, .. } = self;
         let successor = Self {
             second,
@@ -117,7 +117,7 @@ impl Tries {
     fn take(&mut self, now: Timestamp) -> Option<bool> {
         self.at = seconds(now);
         self.count = if self.meter.take(SLOW, now) { self.count.saturating_add(1) } else { 0 };
-        (0 < self.count).then_some(STEADY_TRIES <= self.count)
+        (self.count > 0).then_some(self.count >= STEADY_TRIES)
     }
 }
 
@@ -182,7 +182,7 @@ impl Office {
             }
             known.ended_at = 0;
             if let Some(failures) = &mut known.failures { failures.first = Tries::default(); }
-            return LASTS <= now.saturating_sub(std::mem::replace(&mut known.at, now));
+            return now.saturating_sub(std::mem::replace(&mut known.at, now)) >= LASTS;
         }
         let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
         if kind == Kind::Restored && self.phones.iter().any(is_twin) {
@@ -195,7 +195,7 @@ impl Office {
         self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Restored && is_twin(known)));
         let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
         let mut failures = None;
-        if PORTS_OF_ACCOUNT <= of_account().count() {
+        if of_account().count() >= PORTS_OF_ACCOUNT {
             // An app that connects again and again must not push out the desk phone.
             let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
             let replaced = oldest.map(|(index, _)| index).map(|index| self.phones.remove(index));
@@ -275,7 +275,7 @@ impl Office {
         let failures =
             self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
         let spared: u32 = failures.map(|failures| failures.returns.used(seconds(now))).sum();
-        if ALLOWANCE <= spared {
+        if spared >= ALLOWANCE {
             return false;
         }
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
@@ -334,7 +334,7 @@ impl Office {
     /// Notes a closed port. Returns whether the ports closed in this hour exceed the number of
     /// phones by `spare`.
     pub(super) fn close(&mut self, socket: Socket, spare: usize, now: u32) -> bool {
-        if HOUR <= now.saturating_sub(self.closed_since) {
+        if now.saturating_sub(self.closed_since) >= HOUR {
             self.closed = Vec::new();
             self.closed_since = now;
         }

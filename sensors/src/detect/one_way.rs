@@ -78,7 +78,7 @@ impl OneWay {
         let is_other = known.nonce != nonce;
         let row = if is_in_row { known.row.saturating_add(1) } else { 1 };
         *known = Account { nonce, at: now, row };
-        match (HONEST_ROW < row, is_other) {
+        match (row > HONEST_ROW, is_other) {
             (false, _) => Sent::Once,
             (true, false) => Sent::Again,
             (true, true) => Sent::Rejected,
@@ -106,7 +106,7 @@ impl OneWay {
 
     fn challenged(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
         let Some(known) = self.calls.entry((source, call)) else { return Inferred::Nothing };
-        if REPEAT < now.since(known.at) {
+        if now.since(known.at) > REPEAT {
             *known = Call::default();
         }
         let is_later = known.challenged != 0 && known.challenged < cseq;
@@ -118,7 +118,7 @@ impl OneWay {
             known.challenged = 0;
             return Inferred::Rejected;
         }
-        if FINALS < known.finals { Inferred::Rejected } else { Inferred::Nothing }
+        if known.finals > FINALS { Inferred::Rejected } else { Inferred::Nothing }
     }
 
     /// Fill levels of the accounts and the calls.

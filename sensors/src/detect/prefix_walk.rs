@@ -149,7 +149,7 @@ impl Number {
                     number.length += 1;
                 }
                 b'-' | b'.' | b'(' | b')' => {}
-                b';' if 0 < number.length => break,
+                b';' if number.length > 0 => break,
                 _ => return None,
             }
         }
@@ -189,7 +189,7 @@ pub(crate) fn is_foreign(user: &[u8]) -> bool {
 
 /// Whether a user part is a whole telephone number, in a form that carriers use.
 pub(crate) fn is_whole_number(user: &[u8]) -> bool {
-    Number::read(user).is_some_and(|number| SHORTEST <= number.length && number.is_usual())
+    Number::read(user).is_some_and(|number| number.length >= SHORTEST && number.is_usual())
 }
 
 /// The country code of an international number (ITU-T E.164). Countries that share +1 or +7 get

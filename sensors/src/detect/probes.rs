@@ -58,7 +58,7 @@ impl Probes {
             Monitoring::No
         } else if 2 * addresses <= count {
             Monitoring::Yes
-        } else if MANY <= addresses || COMES_BACK <= lasts {
+        } else if addresses >= MANY || lasts >= COMES_BACK {
             Monitoring::No
         } else if is_slow && are_options {
             Monitoring::Yes
@@ -76,6 +76,6 @@ impl Probes {
     pub(super) fn are_steady(&self) -> bool {
         let count = u32::from(self.count);
         let lasts = self.last.saturating_sub(self.first);
-        COMES_BACK <= lasts && (lasts / STEADY_GAP..=lasts).contains(&count)
+        lasts >= COMES_BACK && (lasts / STEADY_GAP..=lasts).contains(&count)
     }
 }

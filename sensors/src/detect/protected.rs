@@ -189,7 +189,7 @@ impl Protected {
         known.unsure_until = known.unsure_until.min(now + HOUR);
         let is_shared = is_new && known.office.port(socket, now) == Port::Shared;
         let is_first_shared = is_shared && std::mem::replace(&mut known.shared_port, socket.1) == 0;
-        let is_due = RECORD_EVERY <= now.saturating_sub(known.recorded_at);
+        let is_due = now.saturating_sub(known.recorded_at) >= RECORD_EVERY;
         if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
             let accounts = known.office.accounts(now);
             if is_due || known.recorded < accounts || (is_first_shared && known.recorded == accounts) {
@@ -198,7 +198,7 @@ impl Protected {
                 self.unrecorded.push((source, victim));
             }
         }
-        if HOUR <= now.saturating_sub(known.reported_at) {
+        if now.saturating_sub(known.reported_at) >= HOUR {
             known.reported_at = if self.unreported.len() < MAX_UNREPORTED { now } else { NEVER };
             self.report_address(source);
             self.note_networks(source, now + HOUR + LASTS);
@@ -221,7 +221,7 @@ impl Protected {
 
     /// The entry of a source at a system, created if necessary.
     fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: u32) -> Option<&mut Successes> {
-        if MAX_PHONES < self.held + MIN_SLOTS || RECORD_EVERY <= now.saturating_sub(self.counted_at) {
+        if self.held + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY {
             self.evict(now);
         }
         let pair = self.pair(source, victim);
@@ -236,7 +236,7 @@ impl Protected {
     /// the most entries.
     #[cold]
     fn evict(&mut self, now: u32) {
-        let is_full = MAX_PHONES < self.held + MIN_SLOTS;
+        let is_full = self.held + MIN_SLOTS > MAX_PHONES;
         let mut shares = BTreeMap::<Subject, (usize, usize)>::new();
         for pair in Vec::from_iter(self.table.keys()) {
             let Some(known) = self.table.get_mut(&pair) else { continue };
@@ -354,7 +354,7 @@ impl Protected {
         if is_trunk {
             self.callers.restore(source, system, until);
         }
-        if is_trunk || 0 < accounts {
+        if is_trunk || accounts > 0 {
             self.note_networks(source, seconds(until));
         }
         if accounts == 0 { return; }
@@ -398,7 +398,7 @@ impl Protected {
         let is_unsure = may_lack && now < known.unsure_until;
         let accounts = listed.max(restored);
         let is_shared =
-            1 < accounts && (known.is_balancer || (listed < restored && known.shared_port == port));
+            accounts > 1 && (known.is_balancer || (listed < restored && known.shared_port == port));
         let port = if is_shared { Port::Shared } else { known.office.port(socket(path.source, port), now) };
         Neighbours { port, accounts, is_unsure: is_unsure || is_crowded }
     }
@@ -497,7 +497,7 @@ impl Protected {
         let known_source = |(source, system)| {
             let known = self.table.get(&self.pair(source, system)).filter(|known| known.has(seconds(now)));
             let accounts = known.map_or(0, |known| known.office.accounts(seconds(now)));
-            let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && 1 < accounts);
+            let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && accounts > 1);
             KnownSource {
                 source,
                 system,
@@ -537,7 +537,7 @@ impl System {
 
 impl Successes {
     const fn has(&self, now: u32) -> bool {
-        now.saturating_sub(self.at) < LASTS || 0 < self.restored(now)
+        now.saturating_sub(self.at) < LASTS || self.restored(now) > 0
     }
 
     const fn restored(&self, now: u32) -> u8 {

@@ -62,7 +62,7 @@ impl Returns {
         let gap = now.since(std::mem::replace(&mut self.last, now));
         let longest = if self.has_come_back { CONTACT_EXPIRY } else { COMES_BACK };
         let has_left = ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
-        if has_left && EAGER_GAP <= gap {
+        if has_left && gap >= EAGER_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {
             return false;

@@ -269,7 +269,7 @@ impl Sources {
     #[inline]
     pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
-        let is_crowded = CAPACITY <= self.table.len();
+        let is_crowded = self.table.len() >= CAPACITY;
         if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.knows(subject, now) {
             self.not_admitted += 1;
             return None;
@@ -358,7 +358,7 @@ impl Source {
         if !is_proven {
             self.forgeable_at = seconds(now);
         }
-        is_proven && FORGEABLE_FOR <= seconds(now).saturating_sub(self.forgeable_at)
+        is_proven && seconds(now).saturating_sub(self.forgeable_at) >= FORGEABLE_FOR
     }
 
     /// Notes credentials, which monitoring does not send.
@@ -380,7 +380,7 @@ impl Source {
             let has_come_back = silent.all(|victim| victim.first < victim.last);
             return if has_come_back { Monitoring::Yes } else { Monitoring::Perhaps };
         }
-        if self.has_other || (1 < self.open_users && (self.has_register || !self.probes.are_slow())) {
+        if self.has_other || (self.open_users > 1 && (self.has_register || !self.probes.are_slow())) {
             return Monitoring::No;
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
@@ -517,7 +517,7 @@ impl Source {
             if limit.within.as_secs() <= u64::from(age) {
                 continue;
             }
-            let is_late = GRACE.as_secs() <= u64::from(age);
+            let is_late = u64::from(age) >= GRACE.as_secs();
             amount.0 += u32::from(match user.step {
                 Step::None => false,
                 // The phones of an office use ports of their own.
@@ -555,7 +555,7 @@ impl Source {
         let among = |limit: Limit| {
             let within = |victim: &&Victim| {
                 let age = u64::from(now.saturating_sub(victim.last));
-                let is_late = GRACE.as_secs() <= u64::from(now.saturating_sub(victim.first));
+                let is_late = u64::from(now.saturating_sub(victim.first)) >= GRACE.as_secs();
                 victim.name != 0 && !victim.has_relationship && is_late && age < limit.within.as_secs()
             };
             let unsuccessful = || self.victims.iter().filter(within);

@@ -117,7 +117,7 @@ impl Targets {
         }
         network.hosts.add(hash);
         let hosts = network.hosts.count();
-        if HOSTS <= hosts { target.raised(hosts, hour) } else { Level::Usual }
+        if hosts >= HOSTS { target.raised(hosts, hour) } else { Level::Usual }
     }
 
     /// Notes a request of a new source to the system. Returns the number of such sources when a

@@ -186,7 +186,7 @@ impl TftpRule {
                 }
                 known.phones_unsuccessful.add(1, limits.tftp_phones.within, now);
                 let phones = known.phones_unsuccessful.sum(limits.tftp_phones.within, now);
-                let has_received = 0 < known.received;
+                let has_received = known.received > 0;
                 if limits.tftp_proven.count.max(1) <= phones && has_received {
                     return Some(TftpFinding::Proven { count: phones });
                 }

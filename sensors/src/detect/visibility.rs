@@ -88,8 +88,8 @@ impl Visibility {
         }
         known.unanswered = known.unanswered.saturating_add(1);
         let is_silent = known.answered != Timestamp::ZERO
-            && ALARMING <= known.unanswered
-            && ANSWER <= now.since(known.silent_since);
+            && known.unanswered >= ALARMING
+            && now.since(known.silent_since) >= ANSWER;
         let is_news = is_silent && !known.is_reported;
         known.is_reported |= is_silent;
         is_news
@@ -146,7 +146,7 @@ impl Visibility {
     pub(crate) fn certificate_refused(&mut self, victim: IpAddr) -> Option<u32> {
         let known = self.entry(victim)?;
         known.certificate_refused = known.certificate_refused.saturating_add(1);
-        (REFUSALS <= known.certificate_refused).then_some(known.certificate_refused)
+        (known.certificate_refused >= REFUSALS).then_some(known.certificate_refused)
     }
 
     /// Whether the victim is down: it responded before and does not now, or it cannot be reached. A
@@ -278,7 +278,7 @@ impl Victim {
     }
 
     const fn has_clients(&self) -> bool {
-        CLIENTS <= self.answered_clients.count_ones()
+        self.answered_clients.count_ones() >= CLIENTS
     }
 }
 

@@ -38,7 +38,7 @@ impl Walk {
         if let Some(word) = self.users.get_mut(user as usize / 64 % 2) {
             *word |= 1 << (user % 64);
         }
-        BITS <= self.users.iter().map(|word| word.count_ones()).sum()
+        self.users.iter().map(|word| word.count_ones()).sum() >= BITS
     }
 }
 
@@ -70,7 +70,7 @@ impl Walks {
         let is_reached = walk.add(user);
         walk.row = if walk.port == port { walk.row.saturating_add(1) } else { 1 };
         walk.port = port;
-        is_reached.then_some(Walked { keeps_port: BITS <= u32::from(walk.row) })
+        is_reached.then_some(Walked { keeps_port: u32::from(walk.row) >= BITS })
     }
 
     /// Notes the victim's response that a number does not exist, with the number's country if it
@@ -93,7 +93,7 @@ impl Walks {
 
     fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: Timestamp) -> Option<&mut Walk> {
         let walk = self.table.entry((Subject::of(source), Subject::of(victim)))?;
-        if WITHIN <= now.since(walk.began) {
+        if now.since(walk.began) >= WITHIN {
             *walk = Walk { began: now, ..Walk::default() };
         }
         Some(walk)

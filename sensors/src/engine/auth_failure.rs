@@ -187,7 +187,7 @@ impl Engine {
             && self.protected.has_within(path.source, length, seen.now)
         {
             // A network with phones stays open, but its unknown sources have only one try.
-            scope = if 1 < outcome.failures { Scope::Prefix(Subject::OWN) } else { return };
+            scope = if outcome.failures > 1 { Scope::Prefix(Subject::OWN) } else { return };
         }
         // Do not build a quotation for each further guess of an attack that is already reported.
         let is_exempted = most == Sanction::Observe || self.is_exempted(path);
@@ -241,7 +241,7 @@ impl Engine {
             may_have_valid_nonce: attempt.may_have_valid_nonce,
             may_be_ours: self.prepared.sip.has(attempt.source_port)
                 && self.visibility.has_one_client(path.victim)
-                && EXTENSION < rejected.owner().user.len()
+                && rejected.owner().user.len() > EXTENSION
                 && !self.prepared.is_protected(path.victim),
         }
     }

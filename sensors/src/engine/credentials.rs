@@ -153,7 +153,7 @@ impl Engine {
         let user = self.name(username);
         let mut name = Name { user, owner: if owner == username { user } else { self.name(owner) }, login };
         let mut realms = Realms::of(first_realm);
-        let mut is_reused = credentials.nc.is_some_and(|count| 1 < count);
+        let mut is_reused = credentials.nc.is_some_and(|count| count > 1);
         for other in others {
             let shown = self.state_of(self.repeated_nonce(captured, &other), seen.now);
             let realm = self.realm(other.realm.unwrap_or_default());
@@ -170,7 +170,7 @@ impl Engine {
             }
             name.login = 0;
             may_have_valid_nonce = true;
-            is_reused |= other.nc.is_some_and(|count| 1 < count);
+            is_reused |= other.nc.is_some_and(|count| count > 1);
             fingerprint = with_credentials(fingerprint, &other);
             realms = realms.and(realm);
         }

@@ -49,7 +49,7 @@ type RuleCount = (Rule, u32, bool);
 impl Engine {
     pub(super) fn schedule_check(&mut self, captured: &CapturedMessage<'_, '_>, attack: AttackKind) {
         let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
-        if MAX_CHECKS <= self.checks.len() {
+        if self.checks.len() >= MAX_CHECKS {
             // The source's next request may schedule a check again.
             if let Some(source) = self.sources.get(path.source) {
                 source.check_done();

@@ -117,10 +117,10 @@ impl Block {
     /// Counts a new transaction. Returns whether the block has failed.
     fn count(&mut self, now: Timestamp) -> bool {
         self.answers = self.answers.saturating_add(1);
-        if SETTLED_AFTER <= now.since(self.since) {
+        if now.since(self.since) >= SETTLED_AFTER {
             self.settled_answers = self.settled_answers.saturating_add(1);
         }
-        self.owed.is_some_and(|owed| owed + SLACK < self.answers) || SETTLED_ANSWERS <= self.settled_answers
+        self.owed.is_some_and(|owed| owed + SLACK < self.answers) || self.settled_answers >= SETTLED_ANSWERS
     }
 }
 
@@ -205,7 +205,7 @@ impl Effects {
     }
 
     fn begin(&mut self, source: IpAddr, reach: Reach, now: Timestamp, until: Timestamp) {
-        let is_full = BlockChange::MOST <= self.held;
+        let is_full = self.held >= BlockChange::MOST;
         if is_full && !self.blocks.contains_key(&Subject::of(source)) {
             return;
         }
@@ -257,7 +257,7 @@ impl Effects {
     /// The block that should have dropped the request to which this is the response.
     fn block_of(&mut self, answer: Answer, now: Timestamp) -> Option<&mut Block> {
         let Answer { system, client, is_from_sip_port } = answer;
-        let is_spared = || MAX_SPARED <= self.spared.len() || self.spared.contains(&(client, system.ip()));
+        let is_spared = || self.spared.len() >= MAX_SPARED || self.spared.contains(&(client, system.ip()));
         let covers = |block: &Block| {
             let is_source = block.source == client.ip();
             match block.reach {
@@ -288,7 +288,7 @@ impl Effects {
 
     fn forget_old(&mut self, now: Timestamp) {
         self.answering.retain(|_, until| now < *until);
-        if PERIOD <= now.since(self.period_began) {
+        if now.since(self.period_began) >= PERIOD {
             self.period_began = now;
             for slot in self.slots.iter_mut() { slot.earlier_requests = std::mem::take(&mut slot.requests); }
         }
@@ -364,7 +364,7 @@ impl Engine {
     /// Reports the failed blocks that are still in force after [`CONFIRMED_AFTER`].
     pub(super) fn confirm_effects(&mut self, now: Timestamp) {
         self.effects.forget_old(now);
-        let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| CONFIRMED_AFTER <= now.since(*at);
+        let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| now.since(*at) >= CONFIRMED_AFTER;
         for (system, (answer, _)) in Vec::from_iter(self.effects.waiting.extract_if(.., is_due)) {
             if self.should_be_dropped(answer, now) {
                 self.coverage_hints.note(Coverage::AnswersBlocked(system));

@@ -88,7 +88,7 @@ impl Engine {
         let seen = captured.seen;
         // No phone repeats a request with another password before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
-        let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);
+        let is_overdue = seen.now.since(since) >= APART && self.is_passed_over(&last, seen.now);
         let is_third = is_replaced && attempt.masking == Masking::SameBranch;
         if !self.protected.serves(path.victim) {
             return;
@@ -120,7 +120,7 @@ impl Engine {
             if self.transactions.is_overloaded(now) {
                 continue;
             }
-            if self.is_passed_over(&last, now) || LONGEST_WAIT <= now.since(last.since) {
+            if self.is_passed_over(&last, now) || now.since(last.since) >= LONGEST_WAIT {
                 self.transactions.count(key, false);
                 overdue.push(last);
             } else {

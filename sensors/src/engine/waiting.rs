@@ -82,7 +82,7 @@ impl Engine {
         let waiting = &mut self.waiting.for_success;
         let position = waiting.iter().position(|earlier| earlier.is_about(flow.0, pending.detection.rule));
         let earlier = position.and_then(|position| waiting.get(position));
-        if earlier.is_some_and(|earlier| LONGEST_START <= seen.now.since(earlier.seen.now)) {
+        if earlier.is_some_and(|earlier| seen.now.since(earlier.seen.now) >= LONGEST_START) {
             return;
         }
         if let Some(earlier) = position.and_then(|position| waiting.remove(position)) {

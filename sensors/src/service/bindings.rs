@@ -100,7 +100,7 @@ impl Request {
             user_agent: name(self.user_agent.get(..self.user_agent_length).unwrap_or_default()),
             seconds,
             connection,
-            is_refresh: response.cseq().is_some_and(|cseq| FIRST_CSEQ < cseq.number),
+            is_refresh: response.cseq().is_some_and(|cseq| cseq.number > FIRST_CSEQ),
         });
         let is_whole = listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());
         let lasting = listed.iter().filter(|(_, seconds)| *seconds != 0);

@@ -52,7 +52,7 @@ struct Carrier {
 
 impl Carrier {
     fn fault(&self) -> Option<CarrierFault> {
-        let refuses = NUMBERS <= self.refused.numbers.len() || ROW <= self.refused.count;
+        let refuses = self.refused.numbers.len() >= NUMBERS || self.refused.count >= ROW;
         let refusal = refuses.then_some(CarrierFault::Refuses(self.refused.status));
         self.is_silent().then_some(CarrierFault::Silent).or(refusal)
     }
@@ -110,7 +110,7 @@ pub(super) struct Carriers(BTreeMap<Text, Carrier>);
 
 impl Carriers {
     fn enter(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
-        if MAX_CARRIERS <= self.0.len() && !self.0.contains_key(host) {
+        if self.0.len() >= MAX_CARRIERS && !self.0.contains_key(host) {
             let sound = self.0.iter().filter(|(_, held)| held.fault().is_none());
             let spare = sound.min_by_key(|(_, held)| (held.is_known, held.used_at))?.0.clone();
             self.0.remove(&spare);

@@ -110,7 +110,7 @@ impl Completeness {
     /// Records TLS data. A single short session is ignored, since it cannot be a phone's.
     pub(super) fn encrypted(&mut self, now: Timestamp) {
         let is_client = self.client_at.is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
-        if is_client && self.reported_at.is_none_or(|at| REPORT_LASTS <= now.since(at)) {
+        if is_client && self.reported_at.is_none_or(|at| now.since(at) >= REPORT_LASTS) {
             let first = self.encrypted.filter(|(_, last)| now.since(*last) < HOUR).map(|(first, _)| first);
             self.encrypted = Some((first.unwrap_or(now), now));
         }
@@ -119,7 +119,7 @@ impl Completeness {
     pub(super) fn reported(&mut self, now: Timestamp) {
         self.reported_at = Some(now);
         let unseen = self.encrypted.take().filter(|(_, last)| now.since(*last) < HOUR);
-        if unseen.is_some_and(|(first, _)| REPORT_TAKES < now.since(first)) {
+        if unseen.is_some_and(|(first, _)| now.since(first) > REPORT_TAKES) {
             self.lose(now);
         }
     }

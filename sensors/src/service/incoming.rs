@@ -100,7 +100,7 @@ impl Incoming {
     /// Counts the challenges that were not answered. Call it only when all facts up to `now` have
     /// arrived.
     pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
-        let due = self.challenges.iter().take_while(|challenge| ANSWERED_WITHIN <= now.since(challenge.at)).count();
+        let due = self.challenges.iter().take_while(|challenge| now.since(challenge.at) >= ANSWERED_WITHIN).count();
         for Challenge { party, status, at, .. } in self.challenges.drain(..due) {
             row.refused(party, status, at);
         }

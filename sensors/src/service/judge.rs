@@ -139,7 +139,7 @@ impl System {
                     && (target.is_number || self.completeness.has_waited(now))
             }
         };
-        let ends_call = matches!(target.purpose, Purpose::Call { .. }) && 200 <= status;
+        let ends_call = matches!(target.purpose, Purpose::Call { .. }) && status >= 200;
         if (!ends_call || self.counted.is_new(target.id))
             && let Some(has_failed) = self.carriers.replied(target, status, is_proof, now)
         {

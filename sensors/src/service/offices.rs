@@ -35,7 +35,7 @@ impl Gone {
     /// Judges the phones of an office, all of which are absent. `is_all`: the system has no others.
     fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
         let relevant = || absences.iter().filter(|absence| !absence.is_exempted);
-        let steady = relevant().filter(|absence| STEADY_AFTER <= absence.stayed).count();
+        let steady = relevant().filter(|absence| absence.stayed >= STEADY_AFTER).count();
         let mut times = Vec::from_iter(relevant().filter(|absence| !absence.comes_and_goes).map(|absence| absence.since));
         times.sort_unstable();
         let needed = if is_all && absences.len() == 2 { 2 } else { SUDDEN_PHONES };

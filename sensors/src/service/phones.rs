@@ -81,7 +81,7 @@ impl Binding {
         if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
             return self.presence.since;
         }
-        if !is_missed || NIGHT <= away {
+        if !is_missed || away >= NIGHT {
             intermittent.note(self.device, now);
         }
         now
@@ -369,7 +369,7 @@ impl Phones {
         let is_unknown = |held: &&mut Binding| {
             held.is_awaited
                 && data_at < held.refreshed_at
-                && PhonesBack::WAIT < held.phone.until.since(held.refreshed_at)
+                && held.phone.until.since(held.refreshed_at) > PhonesBack::WAIT
         };
         for held in self.bindings.values_mut().filter(is_unknown) {
             let period = Duration::from_secs(held.period.into());
@@ -488,7 +488,7 @@ impl Phones {
             self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip()))
         {
             self.intermittent.note(record, now);
-            if NIGHT <= now.since(held.phone.until) {
+            if now.since(held.phone.until) >= NIGHT {
                 self.intermittent.note(held.device, now);
             }
         }

@@ -50,7 +50,7 @@ impl Presence {
 
     /// Since when the system cannot reach the phone.
     pub(super) fn unreachable_since(&self, now: Timestamp) -> Option<Timestamp> {
-        let closed_at = self.closed_at.filter(|at| RECONNECTS_WITHIN <= now.since(*at));
+        let closed_at = self.closed_at.filter(|at| now.since(*at) >= RECONNECTS_WITHIN);
         closed_at.into_iter().chain(self.checks.silent_since()).min()
     }
 
@@ -72,7 +72,7 @@ impl Presence {
     /// address.
     pub(super) fn closed(&mut self, port: u16, now: Timestamp) {
         if let Some((_, since)) = self.connection.take_if(|(connection, _)| *connection == port)
-            && KEPT_AFTER <= now.since(since)
+            && now.since(since) >= KEPT_AFTER
         {
             self.closed_at = Some(now);
         }

@@ -378,7 +378,7 @@ impl Reader {
 
     /// The activity since the last call.
     pub(crate) fn drain(&mut self) -> Vec<Activity> {
-        if MAX_MEMBERS <= self.members {
+        if self.members >= MAX_MEMBERS {
             self.systems.retain(|_, system| {
                 !system.is_member || system.activity != Activity::new(system.activity.system)
             });

@@ -36,7 +36,7 @@ impl Registrations {
     /// Notes that a known phone was refused. `phones` counts the system's phones.
     pub(super) fn refused(&mut self, requester: Registrant, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
         let is_new = !self.refused.contains_key(&requester);
-        if self.apart.contains(&requester) || (is_new && MAX_REFUSED <= self.refused.len()) {
+        if self.apart.contains(&requester) || (is_new && self.refused.len() >= MAX_REFUSED) {
             return;
         }
         self.refused_at = now;
@@ -47,7 +47,7 @@ impl Registrations {
         }
         *count = count.saturating_add(1);
         self.faults = self.faults.saturating_add(matches!(status, 500..=599).into());
-        if self.failure.is_some() || REFUSALS <= self.faults || self.are_many(phones) {
+        if self.failure.is_some() || self.faults >= REFUSALS || self.are_many(phones) {
             self.failure = Some(status);
         }
     }
@@ -56,13 +56,13 @@ impl Registrations {
         let counts = || self.refused.values().copied().filter(|count| *count != 0);
         let refused = counts().count();
         let refusals = counts().fold(0, u32::saturating_add);
-        REFUSALS <= refusals && (PHONES <= refused || (refused == 2 && phones() <= 2 * refused))
+        refusals >= REFUSALS && (refused >= PHONES || (refused == 2 && phones() <= 2 * refused))
     }
 
     pub(super) fn accepted(&mut self, requester: Registrant) {
         let refused = std::mem::take(&mut self.refused).into_iter().filter(|(_, count)| *count != 0);
         for (other, _) in refused {
-            if MAX_REFUSED <= self.apart.len() {
+            if self.apart.len() >= MAX_REFUSED {
                 self.apart.pop_first();
             }
             self.apart.insert(other);

@@ -31,7 +31,7 @@ struct Ignored {
 
 impl Ignored {
     fn fails(&self) -> bool {
-        REQUESTS <= self.requests && SPAN <= self.last.since(self.first)
+        self.requests >= REQUESTS && self.last.since(self.first) >= SPAN
     }
 }
 
@@ -45,12 +45,12 @@ pub(super) struct Responses {
 impl Responses {
     /// Notes a request of a phone at this address that has no response yet.
     pub(super) fn asked(&mut self, address: IpAddr, now: Timestamp) {
-        if MAX_IGNORED <= self.ignored.len() && !self.ignored.contains_key(&address) {
+        if self.ignored.len() >= MAX_IGNORED && !self.ignored.contains_key(&address) {
             return;
         }
         let new = Ignored { first: now, last: now, requests: 1, is_singled_out: false };
         let held = self.ignored.entry(address).or_insert(new);
-        if APART <= now.since(held.last) {
+        if now.since(held.last) >= APART {
             held.last = now;
             held.requests = held.requests.saturating_add(1);
             // A response in the same report may be the first after a total outage.

@@ -91,8 +91,8 @@ impl System {
     pub(super) fn sweep_runs(&mut self, is_roomy: bool, now: Timestamp) {
         let mut used_before = Timestamp::ZERO;
         if let Run::Began { at, .. } = self.run {
-            used_before = if DEAD_CONNECTIONS_LAST <= now.since(at) { at } else { used_before };
-            if RETURN_LASTS <= now.since(at) {
+            used_before = if now.since(at) >= DEAD_CONNECTIONS_LAST { at } else { used_before };
+            if now.since(at) >= RETURN_LASTS {
                 self.run = Run::Steady;
                 self.phones.await_none();
             }

@@ -128,7 +128,7 @@ impl Tracker {
         for activity in activities {
             let changes = activity.changes();
             self.has_changed |= changes != 0;
-            if MAX_HELD < held + changes {
+            if held + changes > MAX_HELD {
                 held -= self.free_slots_for(activity.system, changes, now);
             }
             let Some(system) = self.enter(activity.system) else { continue };
@@ -141,7 +141,7 @@ impl Tracker {
             self.has_changed |= before < after;
         }
         for system in self.systems.values_mut() { system.settle(now); }
-        if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
+        if now.since(self.swept_at) >= SWEEP_EVERY || now < self.swept_at {
             self.sweep(now);
         }
     }
@@ -191,7 +191,7 @@ impl Tracker {
         let is_roomy = self.connections() < MAX_CONNECTIONS;
         for system in self.systems.values_mut() { system.sweep(is_roomy, now); }
         self.departed.retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
-        if MAX_MEMBERS <= self.systems.values().filter(|system| system.owner.is_none()).count() {
+        if self.systems.values().filter(|system| system.owner.is_none()).count() >= MAX_MEMBERS {
             // Phones in a named network answer requests too, but have no phones of their own.
             self.systems.retain(|_, system| system.owner.is_some() || system.is_in_use());
         }
@@ -277,7 +277,7 @@ impl Tracker {
             offices.into_iter().map(|(address, phones)| MissingOffice { address, phones }).collect();
         count.offices.sort_by_key(|office| Reverse(office.phones));
         count.offices.truncate(PhonesBack::MAX_OFFICES);
-        (0 < count.phones).then_some(count)
+        (count.phones > 0).then_some(count)
     }
 
     /// Forgets the failures of a part whose last evidence is not newer than `at`. New evidence

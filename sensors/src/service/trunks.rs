@@ -118,7 +118,7 @@ impl Trunks {
             }
             TrunkStep::Withdrawn => {
                 self.held.remove(&id);
-                if MAX_TRUNKS <= self.withdrawn.len() {
+                if self.withdrawn.len() >= MAX_TRUNKS {
                     self.withdrawn.pop_first();
                 }
                 self.withdrawn.insert(id);
@@ -131,11 +131,11 @@ impl Trunks {
     pub(super) fn settle(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             match (held.waits_since, held.refusal) {
-                (Some(since), _) if RESPONSE_TIMEOUT <= now.since(since) => held.enter(TrunkState::Unanswered, since),
-                (None, Some((status, since))) if GRACE <= now.since(since) => {
+                (Some(since), _) if now.since(since) >= RESPONSE_TIMEOUT => held.enter(TrunkState::Unanswered, since),
+                (None, Some((status, since))) if now.since(since) >= GRACE => {
                     held.enter(TrunkState::Refused(status), since);
                 }
-                (None, None) if held.is_registered() && RENEWED_WITHIN <= now.since(held.until) => {
+                (None, None) if held.is_registered() && now.since(held.until) >= RENEWED_WITHIN => {
                     held.enter(TrunkState::Expired, held.until);
                 }
                 _ => {}
@@ -156,7 +156,7 @@ impl Trunks {
     /// Handles a restart, after which the attempts of the former run get no response. The start is
     /// noticed late, so an attempt just before it may belong to the new run.
     pub(super) fn restarted(&mut self, now: Timestamp) {
-        for held in self.held.values_mut().filter(|held| GRACE < now.since(held.asked_at)) {
+        for held in self.held.values_mut().filter(|held| now.since(held.asked_at) > GRACE) {
             held.waits_since = None;
         }
     }

@@ -24,7 +24,7 @@ pub(super) struct Wait {
 impl Wait {
     pub(super) fn ask(&mut self, now: Timestamp) {
         let (first, second) = self.open.get_or_insert((now, None));
-        if APART <= now.since(*first) {
+        if now.since(*first) >= APART {
             second.get_or_insert(now);
         }
         self.asked_at = now;

@@ -65,7 +65,7 @@ impl Dialog {
             StartLine::Response { .. } => return None,
         }
         if hop.transport != super::Transport::Udp
-            || MAX_BYTES < dialog.for_peer.len().max(dialog.for_system.len())
+            || dialog.for_peer.len().max(dialog.for_system.len()) > MAX_BYTES
         {
             (dialog.for_peer, dialog.for_system) = Default::default();
         }

@@ -167,7 +167,7 @@ impl Recorder {
         held.challenges = held.challenges.saturating_add(is_challenge.into());
         if message.cseq().is_some_and(|cseq| cseq.method == b"INVITE") {
             // Any other refusal after a challenge shows that the password was right.
-            if held.has_credentials && 0 < held.challenges && !is_challenge && status != 403 {
+            if held.has_credentials && held.challenges > 0 && !is_challenge && status != 403 {
                 self.peers.insert(id.0, now);
                 self.release(id, now, false);
             }
@@ -190,7 +190,7 @@ impl Recorder {
 
     /// Counts a message against the budget. Returns whether it fits.
     fn spend(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
-        if Duration::from_secs(1) <= now.since(self.second) || MAX_SYSTEMS <= self.spent.len() {
+        if now.since(self.second) >= Duration::from_secs(1) || self.spent.len() >= MAX_SYSTEMS {
             self.second = now;
             self.spent = BTreeMap::new();
             self.spent_in_all = 0;

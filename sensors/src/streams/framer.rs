@@ -271,7 +271,7 @@ impl Framer {
 
     fn read_head(&mut self, is_over: bool) -> Progress {
         let Some(end) = self.find_empty_line(MAX_HEAD) else {
-            return if MAX_HEAD <= self.rest().len() || is_over {
+            return if self.rest().len() >= MAX_HEAD || is_over {
                 self.reject_head()
             } else {
                 Progress::Wait
@@ -350,7 +350,7 @@ impl Framer {
             self.read += end + 1;
             self.is_in_long_line = false;
         }
-        self.is_in_long_line |= MAX_LINE < self.rest().len();
+        self.is_in_long_line |= self.rest().len() > MAX_LINE;
         if self.is_in_long_line {
             self.read = self.buffer.len();
         }
@@ -367,7 +367,7 @@ impl Framer {
             }
         }
         let Some(header) = self.find_empty_line(MAX_MESSAGE) else {
-            if MAX_MESSAGE <= self.rest().len() {
+            if self.rest().len() >= MAX_MESSAGE {
                 self.is_aligned = false;
                 self.scanned = 0;
                 self.read += MAX_MESSAGE;

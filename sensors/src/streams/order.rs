@@ -157,7 +157,7 @@ impl Order {
     fn join_early(&mut self, mut next: u32, framer: &mut Framer) {
         while let Some((sequence, _)) = self.early.first() {
             let behind = next.wrapping_sub(*sequence);
-            if MAX_DISTANCE < behind {
+            if behind > MAX_DISTANCE {
                 break;
             }
             let (sequence, bytes) = self.early.remove(0);

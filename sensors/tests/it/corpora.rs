@@ -36,7 +36,7 @@ fn folder() -> &'static Path {
 fn every_input_that_the_fuzzer_kept_is_taken() {
     for (name, run) in TARGETS {
         let inputs = files(&folder().join("corpus").join(name));
-        assert!(5 <= inputs.len(), "{name}: {} inputs", inputs.len());
+        assert!(inputs.len() >= 5, "{name}: {} inputs", inputs.len());
         for input in inputs {
             let bytes = std::fs::read(&input).unwrap();
             // Short inputs are cut at every offset, long ones at some.

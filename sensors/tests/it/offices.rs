@@ -241,7 +241,7 @@ fn a_late_answer_and_a_drop_of_ours_turn_no_dead_line_into_a_guesser() {
     repeat(&mut wire, 4, 11, lines);
     let scopes = Vec::from_iter(dropped(&wire).into_iter().map(|(scope, _)| scope));
     assert!(scopes.iter().all(|scope| matches!(scope, Scope::AddressPort(_))), "{scopes:?}");
-    assert!(4 <= scopes.len(), "{scopes:?}");
+    assert!(scopes.len() >= 4, "{scopes:?}");
 }
 
 #[test]

@@ -194,7 +194,7 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
         })
     };
     assert_eq!(guesses(true), 61);
-    assert!(200 < guesses(false), "no password is checked");
+    assert!(guesses(false) > 200, "no password is checked");
 }
 
 /// A phone's connection, with the next sequence number of each side.
@@ -405,7 +405,7 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
         dropped(&wire).len()
     };
     assert_eq!(calls(true), 0);
-    assert!(0 < calls(false));
+    assert!(calls(false) > 0);
 }
 
 fn calling_itself(agent: &str, request: RequestSpec) -> RequestSpec {

@@ -85,7 +85,7 @@ impl Checks {
                     self.slots.iter().filter(|(name, slot)| is_free(name, slot)).map(|(_, slot)| *slot).max();
                 let former =
                     self.resets.insert(reset.schedule.clone(), reset.after).unwrap_or(Timestamp::ZERO);
-                let is_far = newest.is_none_or(|slot| CLOCK_TOLERANCE < slot.max(former).since(reset.after));
+                let is_far = newest.is_none_or(|slot| slot.max(former).since(reset.after) > CLOCK_TOLERANCE);
                 holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {

@@ -293,7 +293,7 @@ fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
         engine.has_machines = true;
     }
     let has_pool =
-        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.capabilities.pools.len());
+        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| known.capabilities.pools.len() > 1);
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
     let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
     let new = NewServer::named("machine", Source::Image("/disk".to_owned()));

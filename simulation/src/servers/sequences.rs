@@ -221,7 +221,7 @@ fn play(mut world: World, steps: &[Step]) -> Verdict {
 /// Leaves steps out for as long as the check still fails.
 pub fn shrink(mut steps: Vec<Step>, check: Check) -> Vec<Step> {
     let mut length = steps.len().div_ceil(2);
-    while 0 < length {
+    while length > 0 {
         let before = steps.len();
         for start in (0..before).step_by(length).rev() {
             let mut fewer = steps.clone();

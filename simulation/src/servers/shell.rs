@@ -220,7 +220,7 @@ impl Site {
             return;
         }
         let since = *shell.capabilities_due.get_or_insert(at.now);
-        let needs_renewal = capabilities.is_some() && 0 < at.lease_seconds && !at.compute.has_leases(*host);
+        let needs_renewal = capabilities.is_some() && at.lease_seconds > 0 && !at.compute.has_leases(*host);
         let renewal = if needs_renewal && since <= at.now {
             reconciler.leases.renewal_since(since)
         } else {

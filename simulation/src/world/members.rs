@@ -105,7 +105,7 @@ impl World {
         let leaving = &self.administrator.leaving;
         let staying = self.members.iter().filter(|host| **host != id && !leaving.contains(host)).count();
         let is_new = !leaving.contains(&id) && self.members.contains(&id);
-        if is_new && LEAST_HOSTS <= staying && self.can_lose(id) {
+        if is_new && staying >= LEAST_HOSTS && self.can_lose(id) {
             self.dismiss(id);
         }
     }
@@ -305,7 +305,7 @@ impl World {
         let new = self.administrator.voters.iter().filter(|voter| !before.contains(voter));
         for (id, host) in new.filter_map(|id| Some((id, self.hosts.get(id)?)))
         {
-            let has_some = host.health == Health::Lost || LogIndex::new(0) < host.drive.held().last.index;
+            let has_some = host.health == Health::Lost || host.drive.held().last.index > LogIndex::new(0);
             ensure(has_some, Checker::Members, || {
                 format!("host {id} has a vote without entries of the log")
             })?;

@@ -183,8 +183,8 @@ impl World {
             // The two newest saved states are never rewritten.
             let saved = || node::state::headers(host.drive.place());
             let is_saved =
-                || 2 <= saved().iter().filter(|state| self.checks.erased_at() <= state.last).count();
-            !is_due && (erased.is_none() || (2 <= behind && is_saved()))
+                || saved().iter().filter(|state| self.checks.erased_at() <= state.last).count() >= 2;
+            !is_due && (erased.is_none() || (behind >= 2 && is_saved()))
         })
     }
 

@@ -612,7 +612,7 @@ fn no_room(set: SetId, range: Range) -> Refused {
 
 /// Converts a duration into a timeout that the kernel can keep; `None` if it is over.
 fn timeout(lasts: Duration) -> Option<Duration> {
-    (SHORTEST <= lasts).then(|| lasts.min(LONGEST))
+    (lasts >= SHORTEST).then(|| lasts.min(LONGEST))
 }
 
 /// The longest time in a list.

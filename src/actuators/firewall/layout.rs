@@ -282,11 +282,11 @@ impl Traffic {
         let system_ports = merged_ports(&system_ports)?;
         let sip_ports = merged_ports(&sip_ports)?;
         let block_ports = merged_ports(&block_ports)?;
-        if sip_ports.is_empty() || MAX_PORT_RANGES < sip_ports.len() {
+        if sip_ports.is_empty() || sip_ports.len() > MAX_PORT_RANGES {
             return Err(LayoutError::PortRanges(sip_ports.len()));
         }
         let longest = block_ports.len().max(system_ports.len());
-        if MAX_BLOCK_PORT_RANGES < longest {
+        if longest > MAX_BLOCK_PORT_RANGES {
             return Err(LayoutError::BlockPortRanges(longest));
         }
         Ok(Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers })

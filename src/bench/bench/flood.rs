@@ -132,7 +132,7 @@ impl Flood {
         let nonce = |round: u64| (u64::from(attacker) << 32) + round;
         // A nonce that repeats the branch would prove nothing.
         let transaction = Transaction { method: "REGISTER", cseq: round + 1, branch: !nonce(round) };
-        self.request(source, transaction, (0 < round).then(|| nonce(round - 1)))?;
+        self.request(source, transaction, (round > 0).then(|| nonce(round - 1)))?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         self.rejection(source, transaction, nonce(round))?;
         self.send((PBX, SIP), (source, SIP), at, outcome);

@@ -72,7 +72,7 @@ fn measure(
         median(&Vec::from_iter(once.iter().zip(twice).map(|(once, twice)| twice / once.max(1.0))))
     };
     let worst = nanos.iter().zip(nanos.iter().skip(1)).map(ratio).fold(0.0, f64::max);
-    if MOST < worst {
+    if worst > MOST {
         exceeded.push(name);
     }
     measurement::print_of(

@@ -212,7 +212,7 @@ impl Connection {
                 if length <= self.read.len() {
                     return Ok(status);
                 }
-            } else if MAX_HEAD < self.read.len() {
+            } else if self.read.len() > MAX_HEAD {
                 bail!("the answer's head is too long");
             }
         }

@@ -118,7 +118,7 @@ impl Iterator for Rows {
 fn agent(number: u32) -> Text {
     let tool = TOOLS.get(number as usize % TOOLS.len()).copied().unwrap_or_default();
     let mut agent = tool.to_owned();
-    if TOOLS.len() <= number as usize {
+    if number as usize >= TOOLS.len() {
         agent.truncate(tool.find(' ').unwrap_or(tool.len()));
         let _ = write!(agent, "-{:x}/{}.{}", number.wrapping_mul(0x9e37_79b1), number % 17, number % 9);
     }

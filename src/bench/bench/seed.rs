@@ -88,7 +88,7 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
         let data = envelope.encode()?;
         bytes += data.len();
         entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data });
-        if BATCH_BYTES <= bytes || log.peek().is_none() {
+        if bytes >= BATCH_BYTES || log.peek().is_none() {
             append(&mut wal, config.host, &entries)?;
             entries.clear();
             bytes = 0;
@@ -101,7 +101,7 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
 fn add_cut(envelope: &mut Envelope, index: LogIndex) {
     let last = index.get() - 1;
     let size = ChapterLimits::default().entries;
-    if 0 < last && last.is_multiple_of(size) {
+    if last > 0 && last.is_multiple_of(size) {
         let cut = ChapterCut { chapter: ChapterNumber::new(last / size), last: LogIndex::new(last) };
         let observed_at = envelope.accepted_at;
         let salt = Salt::new([0x5a; 16]);

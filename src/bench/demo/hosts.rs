@@ -98,7 +98,7 @@ impl<'a> Hosts<'a> {
             if stop.wait(POLL_EVERY) {
                 return Ok(false);
             }
-            if LEADER_WITHIN < started.elapsed() {
+            if started.elapsed() > LEADER_WITHIN {
                 bail!(
                     "the hosts elected no leader within {} s\n{}",
                     LEADER_WITHIN.as_secs(),
@@ -164,7 +164,7 @@ impl<'a> Hosts<'a> {
             format!(
                 "blocked: {}{}",
                 list.join(", "),
-                if MAX_SHOWN < blocks.len() { ", and more" } else { "" }
+                if blocks.len() > MAX_SHOWN { ", and more" } else { "" }
             )
         }
     }
@@ -272,7 +272,7 @@ impl<'a> Hosts<'a> {
                         failed.push(format!("host{}: {status}", number + 1));
                         break;
                     }
-                    None if STOP_WITHIN < started.elapsed() => bail!("host{} does not stop", number + 1),
+                    None if started.elapsed() > STOP_WITHIN => bail!("host{} does not stop", number + 1),
                     None => std::thread::park_timeout(Duration::from_millis(20)),
                 }
             }

@@ -70,7 +70,7 @@ fn main() {
         }
         let began = Instant::now();
         for system in systems.iter_mut() { system.judge(now); }
-        if WARMING_SECONDS <= second {
+        if second >= WARMING_SECONDS {
             spent += began.elapsed();
         }
         for system in systems.iter_mut() { system.ledger.pending_records(now); }

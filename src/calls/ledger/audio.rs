@@ -60,12 +60,12 @@ impl Ledger {
                 let leg = leg_index.flatten().and_then(|leg_index| self.leg(leg_index, span.1)).filter(|leg| {
                     !is_inbound
                         || leg.is_peer(id.source)
-                        || (UNNAMED_PACKETS <= counts.packets && leg.leg_audio.arriving.packets == 0)
+                        || (counts.packets >= UNNAMED_PACKETS && leg.leg_audio.arriving.packets == 0)
                 });
                 if let Some(leg) = leg {
                     leg.count(*id, is_inbound, reading, [&before, counts]);
                     self.readings.counts.insert(*id, *counts);
-                } else if 0 < before.packets {
+                } else if before.packets > 0 {
                     self.readings.counts.entry(*id).or_insert(before);
                 }
             }
@@ -238,7 +238,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
             }
         }
     }
-    if UPLINK_PEERS <= bad_peers.len()
+    if bad_peers.len() >= UPLINK_PEERS
         && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {

@@ -120,7 +120,7 @@ fn a_full_store_drops_only_what_the_largest_customer_has_and_says_so() {
     }
     let store = Store::open(scratch.0.clone());
     let [modest, greedy] = ["modest", "greedy"].map(|name| search(&store, name, DAY));
-    assert!(store.bytes() <= 64 << 10 && 0 < greedy.losses(0).calls_until);
+    assert!(store.bytes() <= 64 << 10 && greedy.losses(0).calls_until > 0);
     assert_eq!(greedy.calls(&all(), Vec::new())[0], pending_records.ended[0]);
     assert_eq!((modest.calls(&all(), Vec::new()).len(), modest.losses(0)), (1, Default::default()));
 }

@@ -117,7 +117,7 @@ impl BaselineLearner {
 
     /// Forgets what was learned from calls that may be a thief's.
     pub(super) fn distrust(&mut self, now: Timestamp) {
-        self.called.retain(|_, (first, _)| DAY <= now.since(*first));
+        self.called.retain(|_, (first, _)| now.since(*first) >= DAY);
         // Otherwise one earlier call and the thief's would make a destination usual.
         for (first, last) in self.called.values_mut() { *last = *first; }
         self.peak = Load::default();
@@ -138,9 +138,9 @@ impl BaselineLearner {
         }
         self.compared_at = now;
         let before = of_log(self.known.peak);
-        let is_due = RENEWAL <= now.since(self.known.at);
+        let is_due = now.since(self.known.at) >= RENEWAL;
         let is_usual = |toll: &Toll, (first, last): &(Timestamp, Timestamp)| {
-            !self.is_new(*toll) || APART <= last.since(*first)
+            !self.is_new(*toll) || last.since(*first) >= APART
         };
         let confirmed = self
             .called

@@ -60,7 +60,7 @@ fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Ve
     }
     for call in recent.iter() { *counts.entry(call.charge.toll).or_default() += 1; }
     let first_call = |call: &TollCall| first_calls.get(&call.charge.toll).copied();
-    let is_repeated = |call: &&&TollCall| counts.get(&call.charge.toll).is_some_and(|count| 1 < *count);
+    let is_repeated = |call: &&&TollCall| counts.get(&call.charge.toll).is_some_and(|count| *count > 1);
     // A thief who takes another country for each call has no destination that comes again.
     let repeated = recent.iter().filter(is_repeated).max_by_key(|call| first_call(call));
     let Some(leading) = repeated.or(recent.last()) else { return Vec::new() };

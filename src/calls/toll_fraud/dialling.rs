@@ -148,12 +148,12 @@ impl Reader {
     }
 
     fn is_guess_confirmed(&mut self, prefix: &str, dialled: &str) -> bool {
-        if MAX_GUESSES <= self.guesses.len() {
+        if self.guesses.len() >= MAX_GUESSES {
             self.guesses.clear();
         }
         let numbers = self.guesses.entry(prefix.to_owned()).or_default();
         numbers.insert(dialled.to_owned());
-        NUMBERS_OF_A_PREFIX <= numbers.len() && self.guesses.remove(prefix).is_some()
+        numbers.len() >= NUMBERS_OF_A_PREFIX && self.guesses.remove(prefix).is_some()
     }
 
     fn confirm(&mut self, Written { prefix, is_e164 }: Written, now: Timestamp) {
@@ -163,7 +163,7 @@ impl Reader {
             self.known.is_e164 = false;
         }
         self.known.is_e164 |= is_e164;
-        let is_full = TrunkPrefixes::MAX <= self.known.prefixes.len();
+        let is_full = self.known.prefixes.len() >= TrunkPrefixes::MAX;
         // Each change is an entry of the log, so a system with ever new prefixes may add only one
         // an hour.
         if self.known.prefixes.contains(&prefix) || (is_full && now.since(self.known.at) < HOUR) {
@@ -173,7 +173,7 @@ impl Reader {
             // A thief who called before the office may have passed an exit code off as a prefix.
             self.known.prefixes.retain(|earlier| !earlier.starts_with(['0', '+']));
         }
-        if TrunkPrefixes::MAX <= self.known.prefixes.len() {
+        if self.known.prefixes.len() >= TrunkPrefixes::MAX {
             self.known.prefixes.remove(0);
         }
         self.known.prefixes.push(prefix);
@@ -182,7 +182,7 @@ impl Reader {
     /// Counts an unreadable number. The log is updated whenever their count has doubled, and when
     /// they become a burst.
     pub(super) fn add_unreadable(&mut self, dialled: &str, now: Timestamp) {
-        if MAX_UNREADABLE <= self.unreadable.len() {
+        if self.unreadable.len() >= MAX_UNREADABLE {
             self.unreadable.pop_front();
         }
         self.unreadable.push_back((now, dialled.to_owned()));
@@ -197,10 +197,10 @@ impl Reader {
 
     /// Counts again after a day, so that a burst ends.
     pub(super) fn forget_old(&mut self, now: Timestamp) {
-        while self.unreadable.front().is_some_and(|(at, _)| DAY <= now.since(*at)) {
+        while self.unreadable.front().is_some_and(|(at, _)| now.since(*at) >= DAY) {
             self.unreadable.pop_front();
         }
-        if self.known.unreadable != 0 && DAY <= now.since(self.known.at) {
+        if self.known.unreadable != 0 && now.since(self.known.at) >= DAY {
             self.count_unreadable(now);
         }
     }

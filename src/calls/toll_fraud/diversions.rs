@@ -22,7 +22,7 @@ impl Diversions {
         if self.seen.contains(&transaction) {
             return;
         }
-        if MAX_DIVERSIONS <= self.seen.len() {
+        if self.seen.len() >= MAX_DIVERSIONS {
             self.seen.pop_front();
         }
         self.seen.push_back(transaction);

@@ -24,11 +24,11 @@ pub(super) struct Ending {
 impl Ending {
     /// Adds the next try, if it is due.
     pub(super) fn go_on(&mut self, orders: &mut TollOrders, now: Timestamp) {
-        if now < self.due || TollOrders::MAX <= orders.for_carriers.len().max(orders.for_hook.len()) {
+        if now < self.due || orders.for_carriers.len().max(orders.for_hook.len()) >= TollOrders::MAX {
             return;
         }
         orders.for_carriers.extend(self.request(&self.dialog.for_peer));
-        if self.dialog.for_peer.is_empty() || TRIES_WITHOUT_HOOK <= self.tries {
+        if self.dialog.for_peer.is_empty() || self.tries >= TRIES_WITHOUT_HOOK {
             orders.for_hook.push(self.hooked.clone());
         }
         self.tries += 1;
@@ -42,7 +42,7 @@ impl Ending {
 
     /// Whether the quick tries have failed to end the call.
     pub(super) const fn has_failed(&self) -> bool {
-        QUICK_TRIES <= self.tries
+        self.tries >= QUICK_TRIES
     }
 
     fn request(&self, text: &str) -> Option<EndingRequest> {

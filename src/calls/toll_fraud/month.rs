@@ -105,7 +105,7 @@ impl Office {
 /// What `calls allow` does to the log.
 fn allow_if_due(system: &mut System) -> bool {
     let now = at(system.now);
-    let is_due = |stop: &mut TollStop| REACTION_SECONDS <= now.since(stop.since).as_secs();
+    let is_due = |stop: &mut TollStop| now.since(stop.since).as_secs() >= REACTION_SECONDS;
     let Some(stop) = system.policy.stop.take_if(is_due) else { return false };
     let baseline = &mut system.policy.baseline;
     baseline.usual.extend(stop.burst.into_iter().map(|toll| UsualToll { toll, at: now }));

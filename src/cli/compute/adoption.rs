@@ -70,7 +70,7 @@ struct LeftOut<'a> {
 }
 
 pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
-    if arguments.new_name.is_some() && 1 < arguments.servers.len() {
+    if arguments.new_name.is_some() && arguments.servers.len() > 1 {
         return Err(Failure::Usage("--as names one server, as in --servers pbx1 --as reception".to_owned()));
     }
     let host = &arguments.host;
@@ -78,7 +78,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
     let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
     let mut new = select_servers(listed, &arguments.servers)?;
-    new.retain(|held| is_new_server(held) || held.has_old_volume || 0 < held.new_copies);
+    new.retain(|held| is_new_server(held) || held.has_old_volume || held.new_copies > 0);
     if new.is_empty() {
         println!("it holds no server and no backup that the cluster lacks");
     }
@@ -252,8 +252,8 @@ fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
     let parts = [
         adopted.server.then(|| "the server".to_owned()),
         adopted.left_behind.then(|| "its old volume as data left behind".to_owned()),
-        (0 < adopted.snapshots).then(|| counted(adopted.snapshots as u64, "snapshot", "snapshots")),
-        (0 < adopted.backups)
+        (adopted.snapshots > 0).then(|| counted(adopted.snapshots as u64, "snapshot", "snapshots")),
+        (adopted.backups > 0)
             .then(|| format!("{} in {dataset}", counted(adopted.backups as u64, "backup", "backups"))),
     ];
     let restore = if adopted.server || held.known { None } else { adopted.newest_backup.as_ref() };

@@ -26,7 +26,7 @@ const PER_PAGE: usize = 200;
 pub const CALL_TABLE: Table<CallRecord, 10> = Table {
     headings: ["ID", "TIME", "FROM", "TO", "TRUNK", "RESULT", "SECONDS", "ENDED BY", "MOS", "WHY"],
     row: |call| {
-        let status = call.status.filter(|status| 300 <= *status).map(|status| format!(" {status}"));
+        let status = call.status.filter(|status| *status >= 300).map(|status| format!(" {status}"));
         [
             plain(&call.id),
             format_time(&call.at),
@@ -416,7 +416,7 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
         rows.push(("stopped", format!("calls to {}{others}", toll_fraud.stopped.join(", "))));
     }
     let unreadable = counted(toll_fraud.unreadable_calls.into(), "number", "numbers");
-    if 0 < toll_fraud.unreadable_calls { rows.push(("unreadable", format!("at least {unreadable} in a day"))); }
+    if toll_fraud.unreadable_calls > 0 { rows.push(("unreadable", format!("at least {unreadable} in a day"))); }
     rows.into_iter().map(|(name, text)| (name, plain(&text))).collect()
 }
 

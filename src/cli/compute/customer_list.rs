@@ -21,7 +21,7 @@ const TABLE: Table<Customer, 10> = Table {
         "CONTACT",
     ],
     row: |customer| {
-        let known = customer.health.as_ref().filter(|health| 0 < health.servers);
+        let known = customer.health.as_ref().filter(|health| health.servers > 0);
         let [phones, calls] = known.map(health::phones_and_calls).unwrap_or_default();
         [
             customer.name.clone(),

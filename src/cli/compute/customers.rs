@@ -254,6 +254,6 @@ pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
         ("tokens", tokens),
     ];
     let copies =
-        (0 < *copies).then(|| counted(*copies as u64, "snapshot or backup", "snapshots and backups"));
+        (*copies > 0).then(|| counted(*copies as u64, "snapshot or backup", "snapshots and backups"));
     named.into_iter().filter_map(line).chain(copies).collect()
 }

@@ -25,7 +25,7 @@ const TABLE: Table<Dataset, 6> = Table {
             (dataset.keep_monthly, "monthly"),
         ];
         let keeps =
-            counts.iter().filter(|(count, _)| 0 < *count).map(|(count, name)| format!("{count} {name}"));
+            counts.iter().filter(|(count, _)| *count > 0).map(|(count, name)| format!("{count} {name}"));
         let recent = dataset.keep_recent.then(|| "all of 2 days".to_owned());
         [
             plain(&dataset.name),

@@ -372,7 +372,7 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
     if task.kind == TaskKind::Create {
         super::ports::print_if_all_closed(&server);
     }
-    if task.awaits_phones && 0 < server.service.phones.or(server.service.at_least_phones).unwrap_or(0) {
+    if task.awaits_phones && server.service.phones.or(server.service.at_least_phones).unwrap_or(0) > 0 {
         println!("`palisade tasks show {}` says when its phones are back", short_id(&task.id));
     }
     if let Some(exposure) = &server.exposure {

@@ -156,7 +156,7 @@ fn progress(host: &HostServers) -> String {
         || host.drain.iter().filter(|server| server.awaits_phones).filter_map(|server| server.phones_back.as_ref());
     let (back, phones) =
         awaited().fold((0, 0), |(back, phones), count| (back + count.back, phones + count.phones));
-    let phones = if 0 < phones { format!("; {back} of {phones} phones are back") } else { String::new() };
+    let phones = if phones > 0 { format!("; {back} of {phones} phones are back") } else { String::new() };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)));
     match &host.deadline {

@@ -6,7 +6,7 @@ use crate::print::counted;
 
 /// Joins the counts that are not 0, each with its singular or plural.
 pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
-    let some = counts.iter().filter(|(count, ..)| 0 < *count);
+    let some = counts.iter().filter(|(count, ..)| *count > 0);
     Vec::from_iter(some.map(|(count, one, many)| counted(*count, one, many))).join(", ")
 }
 

@@ -67,13 +67,13 @@ fn print_host(usage: &HostUsage) {
         ),
     ]);
     rows.extend(usage.pools.iter().map(|pool| ("pool", pool_text(pool))));
-    let oldest = usage.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
+    let oldest = usage.if_it_dies.loss_seconds.filter(|seconds| *seconds > 0);
     rows.extend([
         ("if it dies", outlook(usage)),
         ("oldest replica", oldest.map(format_seconds).unwrap_or_default()),
     ]);
     print_name_value_rows(&rows);
-    if 0 < usage.health.servers {
+    if usage.health.servers > 0 {
         println!(
             "\n`palisade server list --host {name}` lists its servers, and `palisade readiness` what they lack"
         );

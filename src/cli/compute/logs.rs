@@ -50,7 +50,7 @@ impl<W: Write> Write for PlainLines<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             self.line.extend_from_slice(part);
-            if part.ends_with(b"\n") || LONGEST_LINE <= self.line.len() {
+            if part.ends_with(b"\n") || self.line.len() >= LONGEST_LINE {
                 self.end_line()?;
             }
         }
@@ -70,7 +70,7 @@ fn as_text(line: &str) -> String {
         match character {
             // A control sequence ends with the first character in the range `@` to `~` (ECMA-48,
             // 5.4).
-            ESCAPE if characters.next_if_eq(&'[').is_some() => drop(characters.find(|next| '@' <= *next)),
+            ESCAPE if characters.next_if_eq(&'[').is_some() => drop(characters.find(|next| *next >= '@')),
             '\r' | '\n' => {}
             '\t' | ' '..='~' => text.push(character),
             other => text.push_str(&plain(other.encode_utf8(&mut [0; 4]))),

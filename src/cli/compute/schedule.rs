@@ -54,7 +54,7 @@ const REPLICATION_JOB_TABLE: Table<Schedule, 8> = Table {
 const RUN_TABLE: Table<Run, 7> = Table {
     headings: ["RUN", "STARTED", "STATE", "TOOK", "DATA", "RATE", "NOTE"],
     row: |run| {
-        let missed = (0 < run.missed).then(|| format!("{} slots were missed", run.missed));
+        let missed = (run.missed > 0).then(|| format!("{} slots were missed", run.missed));
         [
             short_id(&run.id),
             format_time(&run.started_at),
@@ -276,7 +276,7 @@ fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait)
 pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result<(), Failure> {
     let waiting = |RunWithTasks { run, tasks }: &RunWithTasks| {
         if run.state != RunState::Running {
-            return (0 < run.checking).then(|| "checking the backups".to_owned().into());
+            return (run.checking > 0).then(|| "checking the backups".to_owned().into());
         }
         let line = tasks.iter().find(|task| task.state == TaskState::Running).or(tasks.last()).map(|task| {
             let warning = text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
@@ -352,7 +352,7 @@ fn print_run(run: &Run, tasks: &[Task]) {
     println!("run {id}: {state}, {} in {}", format_bytes(run.bytes), format_millis(run.duration_ms));
     let routine =
         run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());
-    if 0 < routine {
+    if routine > 0 {
         println!("{} sent without a listed task", counted(routine as u64, "server was", "servers were"));
     }
     if routine == 0 || !tasks.is_empty() {

@@ -675,7 +675,7 @@ impl Changes {
             };
         }
         let limit = self.bad_registrations_per_minute.or(server.bad_registrations_per_minute);
-        ServerProtection { rules, bad_registrations_per_minute: limit.filter(|limit| 0 < *limit) }
+        ServerProtection { rules, bad_registrations_per_minute: limit.filter(|limit| *limit > 0) }
     }
 }
 

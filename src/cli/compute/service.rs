@@ -131,10 +131,10 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
     let name = plain(&server.name);
     let failing = server.service.failing_accounts;
-    if 0 < failing {
+    if failing > 0 {
     rows.push(("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`")));
     }
-    rows.extend(server.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
+    rows.extend(server.service.recent_calls.iter().filter(|recent| recent.calls > 0).map(|recent| {
         let calls = counted(recent.calls.into(), "call", "calls");
         (
             "last hour",
@@ -189,9 +189,9 @@ fn describe(service: &Service) -> String {
     let count = |count: Option<u32>, one, many| {
         count.map_or(format!("{many} unknown"), |count| counted(count.into(), one, many))
     };
-    let addresses = service.addresses.filter(|count| 0 < *count);
+    let addresses = service.addresses.filter(|count| *count > 0);
     let at = addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
-    let blocked = service.blocked_addresses.filter(|count| 0 < *count);
+    let blocked = service.blocked_addresses.filter(|count| *count > 0);
     let sides = Vec::from_iter(service.failing.iter().map(ToString::to_string)).join(", ");
     let at_least =
         service.at_least_phones.map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
@@ -202,11 +202,11 @@ fn describe(service: &Service) -> String {
             format!("{} ({sides})", service.state)
         })),
         Some(at_least.unwrap_or_else(|| count(service.phones, "phone", "phones")) + &at.unwrap_or_default()),
-        (0 < service.unreachable_phones).then(|| format!("{} unreachable", service.unreachable_phones)),
+        (service.unreachable_phones > 0).then(|| format!("{} unreachable", service.unreachable_phones)),
         Some(count(service.calls, "call", "calls")),
         service
             .failed_percent
-            .filter(|percent| 0 < *percent)
+            .filter(|percent| *percent > 0)
             .map(|percent| format!("{percent} % of calls fail")),
         blocked.map(|count| format!("{} blocked", counted(count.into(), "address", "addresses"))),
     ];

@@ -183,7 +183,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
         text_or_empty(task.waits_for.as_ref()),
         if task.overdue { "stopped at its deadline".to_owned() } else { String::new() },
         problem_text(task.problem.as_ref()),
-        if is_open && 1 < task.attempt { format!("attempt {}", task.attempt) } else { String::new() },
+        if is_open && task.attempt > 1 { format!("attempt {}", task.attempt) } else { String::new() },
         task.cancelled_by.as_ref().map(|by| format!("by {}", plain(by))).unwrap_or_default(),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")

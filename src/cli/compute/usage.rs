@@ -125,7 +125,7 @@ fn print_table(usage: &MonthUsage) {
     let of_customer = |sums: &UsageRow| {
         let mut rows =
             Vec::from_iter(usage.servers.iter().filter(|row| row.customer_id == sums.customer_id).cloned());
-        if 1 < rows.len() { rows.push(sums.clone()); }
+        if rows.len() > 1 { rows.push(sums.clone()); }
         rows
     };
     TABLE.print_text(&Vec::from_iter(usage.customers.iter().flat_map(of_customer)));

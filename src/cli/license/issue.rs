@@ -133,7 +133,7 @@ fn new_key() -> anyhow::Result<String> {
 }
 
 fn host_limit(text: &str) -> Result<u32, String> {
-    let limit = text.trim().parse().ok().filter(|limit| 0 < *limit);
+    let limit = text.trim().parse().ok().filter(|limit| *limit > 0);
     limit.ok_or_else(|| format!("'{}' is not a number of hosts; use 1 or more, such as 4", plain(text)))
 }
 

@@ -102,7 +102,7 @@ pub(super) fn devices(answer: &str, present: &[Device]) -> Result<Vec<String>, S
 }
 
 pub(super) fn networks(answer: &str) -> Result<Vec<IpNet>, String> {
-    if never_block::MAX_NAMED < items(answer).count() {
+    if items(answer).count() > never_block::MAX_NAMED {
         return Err(format!("that is more than {} networks; join some", never_block::MAX_NAMED));
     }
     let network = |item: &str| match item.parse::<IpNet>().is_ok() || item.parse::<IpAddr>().is_ok() {

@@ -119,7 +119,7 @@ impl SetupOptions {
         let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;
         let parts =
             [bridge_on, erase_disks, server_addresses, admin, mail_server, backup, &self.home_country];
-        parts.into_iter().any(|part| wanted(part).is_some()) || invite.is_some_and(|hosts| 0 < hosts)
+        parts.into_iter().any(|part| wanted(part).is_some()) || invite.is_some_and(|hosts| hosts > 0)
     }
 }
 

@@ -67,7 +67,7 @@ impl Disk {
         }
         ensure!(self.fact("ro") != "1", "'{path}' is read-only");
         let [size, least] = [self.bytes(), MIN_BYTES].map(format_bytes);
-        ensure!(MIN_BYTES <= self.bytes(), "'{path}' has {size}, and a pool needs {least}");
+        ensure!(self.bytes() >= MIN_BYTES, "'{path}' has {size}, and a pool needs {least}");
         Ok(())
     }
 

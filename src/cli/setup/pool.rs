@@ -178,7 +178,7 @@ fn format(disks: &[Disk]) -> anyhow::Result<()> {
     let uuid = uuid(system::random()?);
     machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
     let mut words = vec!["--quiet", "--label", POOL_LABEL, "--uuid", &uuid];
-    if 1 < disks.len() {
+    if disks.len() > 1 {
         words.extend(["--data", "raid1", "--metadata", "raid1"]);
     }
     machine::run("mkfs.btrfs", &[words, paths(disks)].concat()).map(drop)

@@ -89,11 +89,11 @@ fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::Result<()> {
     let mut bytes = Vec::new();
     let mut line = 1;
-    while 0 < input.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)? {
+    while input.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)? > 0 {
         bytes.retain(|byte| *byte != 0);
         let mut last = 0;
         for (index, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
-            line += u64::from(0 < index);
+            line += u64::from(index > 0);
             for id in api_types::token_text::find_tokens(text) { report(line, id); }
             last = text.len();
         }

@@ -110,7 +110,7 @@ fn change(AuditChange { field, before, after }: &AuditChange) -> Option<String> 
 
 fn listed(items: impl Iterator<Item = String>) -> String {
     let mut all = Vec::from_iter(items);
-    if MAX_SHOWN < all.len() {
+    if all.len() > MAX_SHOWN {
         let more = all.drain(MAX_SHOWN..).len();
         all.push(format!("{more} more"));
     }

@@ -85,7 +85,7 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
 
 fn print_records(verified: &Verified, Recent { records, committed, upto, .. }: Recent) {
     let Verified { sealed, range: (from, until), .. } = *verified;
-    if 1 < from || until < upto {
+    if from > 1 || until < upto {
         println!("a part of the log: the chapters with entries {from} to {until}");
     }
     println!("sealed up to entry {sealed}: {} records", verified.records - records);

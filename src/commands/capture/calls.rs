@@ -40,7 +40,7 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
         (unjudged.of_unknown_link, "have a link type that is not supported"),
         (found.skipped, "are beyond the limits of systems and streams"),
     ];
-    for (packets, why) in gaps.into_iter().filter(|(packets, _)| 0 < *packets) {
+    for (packets, why) in gaps.into_iter().filter(|(packets, _)| *packets > 0) {
         eprintln!("{}: {packets} packets {why}, so calls or audio may be missing", path.display());
     }
     Ok(played?)

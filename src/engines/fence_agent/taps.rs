@@ -32,7 +32,7 @@ impl Taps {
             while frames < MAX_FRAMES && tap.next_packet().is_ok() {
             frames += 1;
             }
-            if 0 < frames {
+            if frames > 0 {
                 names.push(network.name.clone());
             }
             self.0.insert(key, tap);

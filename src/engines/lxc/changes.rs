@@ -94,7 +94,7 @@ fn changed_file(
     let state = fs::symlink_metadata(server_dir)?;
     let seconds = Duration::from_secs(state.ctime().try_into().unwrap_or_default());
     let changed_at = seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
-    if since <= changed_at || MAX_DEPTH < path.components().count() {
+    if since <= changed_at || path.components().count() > MAX_DEPTH {
         return Ok(Some(path.to_owned()));
     }
     if !state.is_dir() {

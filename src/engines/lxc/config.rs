@@ -121,7 +121,7 @@ fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<S
     ];
     for config in definition.addresses().filter(|config| config.number == nic.number) {
         let (family, address) = match config.address {
-            IpNet::V4(address) if 31 <= address.prefix_len() => ("ipv4", format!("{address} 0.0.0.0")),
+            IpNet::V4(address) if address.prefix_len() >= 31 => ("ipv4", format!("{address} 0.0.0.0")),
             IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
             IpNet::V6(address) => ("ipv6", address.to_string()),
         };

@@ -94,7 +94,7 @@ impl NetworkRepairer {
 
     /// Whether the losses persist after an attempt to repair them.
     pub(crate) const fn has_tried(&self) -> bool {
-        FIRST_ATTEMPT_AT_POLL < self.polls
+        self.polls > FIRST_ATTEMPT_AT_POLL
     }
 }
 

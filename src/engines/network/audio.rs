@@ -104,7 +104,7 @@ impl AudioCounters {
                 let _best_effort = map.remove(key);
             }
         }
-        let is_crowded = MAX_ENTRIES / 2 <= held.values().sum();
+        let is_crowded = held.values().sum() >= MAX_ENTRIES / 2;
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
         let limit = if is_crowded { share.min(MAX_OF_A_PORT) } else { MAX_OF_A_PORT };
         for (port, position) in ports {

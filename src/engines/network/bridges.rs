@@ -237,7 +237,7 @@ impl<'a> HostNetwork<'a> {
             return Ok(Some(way));
         }
         let routes =
-            netlink::routes(|net| VPN_DEFAULT_ROUTE_PREFIX_LEN < net.prefix_len() && self.overlaps(net))?;
+            netlink::routes(|net| net.prefix_len() > VPN_DEFAULT_ROUTE_PREFIX_LEN && self.overlaps(net))?;
         Ok(routes.iter().find_map(|route| describe("the route to", route)))
     }
 

@@ -41,7 +41,7 @@ fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Strin
     // deleted.
     let mut replace = |set: &str, key: String, is_wanted: bool| {
         lines.extend(["add", "delete"].map(|verb| format!("{verb} element {TABLE} {set} {{ {key} }}")));
-        if is_wanted && 0 < *seconds {
+        if is_wanted && *seconds > 0 {
             lines.push(format!("add element {TABLE} {set} {{ {key} timeout {seconds}s }}"));
         }
     };

@@ -180,7 +180,7 @@ fn check_kernel(volume: &Path) -> Result<bool, Problem> {
 pub(super) fn stores_bitmaps(path: &Path) -> Result<bool, Problem> {
     let mut version = [0; 4];
     let read = records::open_regular_file(path).and_then(|file| file.read_exact_at(&mut version, 4));
-    read.failed_to("read the machine's disk").map(|()| 3 <= u32::from_be_bytes(version))
+    read.failed_to("read the machine's disk").map(|()| u32::from_be_bytes(version) >= 3)
 }
 
 /// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.

@@ -167,7 +167,7 @@ impl Side {
             let wanted = PAUSE_MILLIS.1.min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
             if has_status(&response, "pre-switchover") {
                 return Ok(true);
-            } else if MAX_PASSES < passes {
+            } else if passes > MAX_PASSES {
                 return Err(failed("the machine changes its memory faster than that can be copied"));
             } else if std::mem::replace(&mut aim, wanted) != wanted {
                 qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
@@ -221,7 +221,7 @@ impl Side {
 
 /// Fails once a machine has been paused for longer than [`MAX_PAUSE`].
 pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
-    let is_long = MAX_PAUSE < since.elapsed();
+    let is_long = since.elapsed() > MAX_PAUSE;
     if is_long {
         Err(failed(format!("the machine stood still for {} ms", millis(since.elapsed()))))
     } else {

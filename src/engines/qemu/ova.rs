@@ -77,7 +77,7 @@ fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, R
         let range = (member.raw_file_position(), member.size());
         // Members that begin with `._` are what macOS adds to an archive.
         let is_file = member.header().entry_type().is_file() && !name.starts_with("._");
-        if MAX_MEMBERS <= count {
+        if count >= MAX_MEMBERS {
             return Err(io::Error::other(format!("it has more than {MAX_MEMBERS} members")));
         } else if is_file && length < range.0.saturating_add(range.1) {
             return Err(io::Error::other(format!("it is cut short in {}", quoted(name))));

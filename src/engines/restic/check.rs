@@ -85,10 +85,10 @@ impl Repository<'_> {
         let mut repairs = 0;
         loop {
             let Some((damage, problem)) = self.find_damage(share)? else { return Ok(Integrity::Whole) };
-            if !damage.can_corrupt_backups() && (0 < repairs || !may_repair) {
+            if !damage.can_corrupt_backups() && (repairs > 0 || !may_repair) {
                 return Ok(Integrity::LacksData(problem));
             }
-            if !may_repair || MAX_REPAIRS <= repairs {
+            if !may_repair || repairs >= MAX_REPAIRS {
                 return Ok(Integrity::Damaged(problem));
             }
             tracing::warn!("repairing a repository: {problem}");

@@ -62,7 +62,7 @@ impl Service {
         answers: Vec<String>,
         session: &Session,
     ) -> Result<(), Problem> {
-        if MAX_ANSWERS < answers.len()
+        if answers.len() > MAX_ANSWERS
             || !answers.iter().all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_plain(answer))
         {
             return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
@@ -112,7 +112,7 @@ impl Service {
         let context = CallContext::default();
         let began = Instant::now();
         let watch = || {
-        if HOOK_TIMEOUT < began.elapsed() {
+        if began.elapsed() > HOOK_TIMEOUT {
         context.cancel();
         }
         };

@@ -47,7 +47,7 @@ impl Service {
         let began = Instant::now();
         let mut due =
             Vec::from_iter(servers.iter().map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)));
-        due.retain(|(counted, _)| counted.is_none_or(|at| RECOUNT_AFTER <= at.elapsed()));
+        due.retain(|(counted, _)| counted.is_none_or(|at| at.elapsed() >= RECOUNT_AFTER));
         due.sort();
         for (_, server) in due {
         if began.elapsed() >= LONGEST_ROUND {

@@ -84,7 +84,7 @@ impl Service {
         let is_current =
             fs::metadata(&agent.program.0).is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
         let is_outdated = answer.as_ref().is_ok_and(|answer| is_current && answer.program != agent.program.1);
-        if is_outdated || (answer.is_err() && !is_slow) || MAX_TIMEOUTS <= *timeouts {
+        if is_outdated || (answer.is_err() && !is_slow) || *timeouts >= MAX_TIMEOUTS {
             *timeouts = 0;
             agent.start(directory)?;
             wait_for(START_TIMEOUT, || {

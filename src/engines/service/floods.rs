@@ -82,7 +82,7 @@ impl Service {
                     lxc::slow_down_monitor(&self.server_dirs.of(server), true);
                 }
             }
-            for (server, _) in slowed.extract_if(.., |_, last| CALM_AFTER <= last.elapsed()) {
+            for (server, _) in slowed.extract_if(.., |_, last| last.elapsed() >= CALM_AFTER) {
                 lxc::slow_down_monitor(&self.server_dirs.of(server), false);
             }
         }

@@ -109,7 +109,7 @@ impl Service {
         entries.sort_unstable();
         let mut has_evicted = false;
         for (rank, (idle_time, image)) in entries.into_iter().enumerate() {
-            if kept <= rank || MAX_IDLE_TIME < idle_time {
+            if kept <= rank || idle_time > MAX_IDLE_TIME {
                 has_evicted |= self.evict(pool, image).unwrap_or_else(|problem| {
                     tracing::warn!(%pool, "cannot evict an unpacked image: {problem}");
                     false

@@ -35,7 +35,7 @@ pub(super) struct WaitingManifests(Mutex<BTreeMap<(String, Option<RecoveryPointI
 impl WaitingManifests {
     pub(super) fn add(&self, pool: &str, manifest: &Manifest) {
         let mut all = held(&self.0);
-        if MAX_WAITING_MANIFESTS <= all.len() {
+        if all.len() >= MAX_WAITING_MANIFESTS {
             all.clear();
         }
         all.insert((image_pool(pool, manifest.id), manifest.point), manifest.clone());

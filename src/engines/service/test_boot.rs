@@ -113,7 +113,7 @@ impl Service {
             let waited = start.elapsed();
             let process = guest.main_process().and_then(|main| Process::open(main.identity.0));
             let is_over = match (alive_at, &mut deadline) {
-                _ if best == HealthCheckResult::Answered => MIN_TEST_BOOT_TIME <= waited,
+                _ if best == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
                 (None, Some(deadline)) => {
                     deadline.note(process.as_ref().is_some_and(Process::is_any_thread_active));
@@ -196,7 +196,7 @@ impl BootDeadline {
         self.used = used.unwrap_or(self.used);
         self.polls = 0;
         self.active_polls = 0;
-        if MAX_STARVED_STEPS <= self.starved_steps {
+        if self.starved_steps >= MAX_STARVED_STEPS {
             let seconds = waited.as_secs();
             return Err(failed(format!(
                 "the host was too busy to boot the copy within {seconds} s; repeat the test"

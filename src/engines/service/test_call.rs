@@ -40,7 +40,7 @@ impl Service {
         let route = self.route_to(server, nic).map_err(|problem| failed(problem.detail))?;
         {
             let mut running = held(&self.test_calls.0);
-            if MAX_CALLS <= running.len() || !running.insert(server) {
+            if running.len() >= MAX_CALLS || !running.insert(server) {
                 return Err(failed("another test call is in progress; try again in half a minute"));
             }
         }

@@ -25,7 +25,7 @@ impl Service {
         let TollOrders { spared, for_carriers, for_server, for_hook, is_lifted } = orders;
         if [spared.len(), for_carriers.len(), for_server.len(), for_hook.len()]
             .iter()
-            .any(|length| TollOrders::MAX < *length)
+            .any(|length| *length > TollOrders::MAX)
         {
             return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
         }

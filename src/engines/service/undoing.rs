@@ -35,7 +35,7 @@ struct Entry {
 impl PendingUndos {
     pub(super) fn of(&self, server: ServerId) -> Option<SnapshotTrouble> {
         let is_shown = |entry: &&Entry| {
-            entry.trouble != SnapshotTrouble::StillFrozen || USUAL_FREEZE <= entry.since.elapsed()
+            entry.trouble != SnapshotTrouble::StillFrozen || entry.since.elapsed() >= USUAL_FREEZE
         };
         held(&self.0).get(&server).filter(is_shown).map(|entry| entry.trouble)
     }

@@ -115,7 +115,7 @@ impl Condition {
 
     /// The disk that should be replaced first.
     pub(super) fn worst(&self) -> Option<&Disk> {
-        let failing = self.disks.iter().filter(|disk| disk.name.is_none() || 0 < disk.errors);
+        let failing = self.disks.iter().filter(|disk| disk.name.is_none() || disk.errors > 0);
         failing.max_by_key(|disk| (disk.name.is_none(), disk.errors))
     }
 }

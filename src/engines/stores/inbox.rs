@@ -130,7 +130,7 @@ impl Inbox {
             let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else { continue };
             let path = self.spools.join(name);
             let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
-            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| SPOOL_LIFETIME < age) {
+            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| age > SPOOL_LIFETIME) {
                 files::remove(&path)?;
             }
         }

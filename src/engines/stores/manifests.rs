@@ -34,7 +34,7 @@ fn file_of(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> Pat
 pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
     let mut bytes = serde_json::to_vec_pretty(manifest).failed_to("write a manifest")?;
     bytes.push(b'\n');
-    if Manifest::MAX_BYTES < bytes.len() {
+    if bytes.len() > Manifest::MAX_BYTES {
         return Err(invalid(format!("the manifest of {} is larger than 64 KiB", manifest.id)));
     }
     Ok(bytes)
@@ -80,7 +80,7 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
     let home = store.home();
     let is_old = |file: &Path| {
         let modified = fs::metadata(file).and_then(|found| found.modified());
-        modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| MAX_IDLE_TIME < age))
+        modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > MAX_IDLE_TIME))
     };
     for server in
         files::names(&home.join(FOLDER)).unwrap_or_default().iter().filter_map(|name| ServerId::parse(name))

@@ -273,7 +273,7 @@ impl Pools {
             let detail = FailureSentence::NotPoolName.with(&[&format!("{name:?}")]);
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
-        if MAX_POOLS <= others.len() {
+        if others.len() >= MAX_POOLS {
             return Err(Problem::new(ProblemCode::Invalid, format!("a host has at most {MAX_POOLS} pools")));
         }
         missing_prerequisite(record.kind).map_or(Ok(()), |prerequisite| Err(Problem::new(ProblemCode::Missing, prerequisite)))

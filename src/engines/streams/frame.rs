@@ -145,7 +145,7 @@ pub(super) async fn read(
     bytes.reserve(HEAD_BYTES + head.length);
     bytes.extend(start);
     let mut body = input.take(head.length as u64);
-    while 0 < body.limit() {
+    while body.limit() > 0 {
         if body.read_buf(bytes).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

@@ -41,7 +41,7 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
         return Err(connection_lost(error));
     }
     Some(rate::classify_link_test(meter.overall_rate()))
-        .filter(|rate| 0 < rate.bytes)
+        .filter(|rate| rate.bytes > 0)
         .ok_or_else(|| timed_out(MAX_MEASURING_TIME))
 }
 

@@ -80,7 +80,7 @@ impl Meter {
         state.start?;
         let now = self.read(&state);
         state.window.retain(|reading| now.millis - reading.millis <= WINDOW_MILLIS);
-        let earlier = if WINDOW_MILLIS < now.millis { state.window.front().copied() } else { None };
+        let earlier = if now.millis > WINDOW_MILLIS { state.window.front().copied() } else { None };
         if state.window.len() < MAX_READINGS {
             state.window.push_back(now);
         }

@@ -16,7 +16,7 @@ const CONCLUSIVE_BUSY_MILLIS: u64 = 2_000;
 /// slow link.
 pub(super) fn classify_link_test(rate: Rate) -> Rate {
     let busy = if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis };
-    let is_slow = rate.limiter == Limiter::TooLittleData && CONCLUSIVE_BUSY_MILLIS <= busy;
+    let is_slow = rate.limiter == Limiter::TooLittleData && busy >= CONCLUSIVE_BUSY_MILLIS;
     if is_slow { Rate { limiter: Limiter::Link, ..rate } } else { rate }
 }
 
@@ -109,7 +109,7 @@ mod tests {
         for (bytes, mbps) in links.into_iter().flat_map(|link| sizes.into_iter().zip(link)) {
             let millis = bytes * 8 / mbps / 1_000;
             let rate = reading(bytes, [millis, millis, 0, 0]).since(Reading::default());
-            assert!(25 <= mbps || rate.limiter == Limiter::TooLittleData, "{bytes} at {mbps}");
+            assert!(mbps >= 25 || rate.limiter == Limiter::TooLittleData, "{bytes} at {mbps}");
         }
     }
 

@@ -207,7 +207,7 @@ impl Sender<'_> {
             // The header is written apart, so that the data fills whole TLS records. That also
             // avoids a copy to an offset of 5 bytes in a page, which is 15 times slower on some AMD
             // processors.
-            let (head, rest) = bytes.split_at(if BURST_BYTES < bytes.len() { HEAD_BYTES } else { 0 });
+            let (head, rest) = bytes.split_at(if bytes.len() > BURST_BYTES { HEAD_BYTES } else { 0 });
             target.write_all(head).await?;
             return frame::write(target, rest).await;
         };

@@ -141,7 +141,7 @@ impl HostConnection {
     /// Sends `Busy` if nothing was sent lately. Stores report progress from the thread that writes
     /// the frames, so this never splits one.
     fn send_keep_alive(&self) {
-        if KEEP_ALIVE_INTERVAL <= self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() {
+        if self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= KEEP_ALIVE_INTERVAL {
             // An error is ignored, since `watch` notices a closed connection.
             let _ = self.send_message(&Message::Busy);
         }

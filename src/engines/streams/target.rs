@@ -147,7 +147,7 @@ fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Prob
             [pool.free_bytes, need, pool.reserve_bytes(), promised].map(format_bytes);
         let mut detail =
             format!("the target has {free} free, about {need} needed beside its reserve of {reserve}");
-        if 0 < promised {
+        if promised > 0 {
             detail += &format!(" and {kept} that its own servers may still write");
         }
         Problem::new(ProblemCode::NoSpace, detail)
@@ -157,7 +157,7 @@ fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Prob
 /// Whether the link is so fast that a spool saves no time. A spool writes every byte a second time,
 /// and on resuming both the source and the store process all of them again.
 fn is_fast((bytes, waited): (u64, Duration)) -> bool {
-    SAMPLE_BYTES <= bytes && waited.as_secs_f64() < bytes as f64 / FAST_BYTES_A_SECOND as f64
+    bytes >= SAMPLE_BYTES && waited.as_secs_f64() < bytes as f64 / FAST_BYTES_A_SECOND as f64
 }
 
 /// The stream as the store reads it: first the spool, then the connection.
@@ -198,7 +198,7 @@ impl IncomingStream<'_> {
     fn fetch(&mut self) -> io::Result<()> {
         let offset = self.hasher.count();
         self.pool.admit("the stream", offset).map_err(io::Error::other)?;
-        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || ACK_INTERVAL <= at.elapsed()) {
+        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || at.elapsed() >= ACK_INTERVAL) {
             self.ack()?;
         }
         let asked = Instant::now();

@@ -348,7 +348,7 @@ impl NewDataDirectory<'_> {
                 SpoolItem::Record(record) => records.push(record),
                 SpoolItem::Dropped(_) => {}
             }
-            if RECORDS <= records.len() {
+            if records.len() >= RECORDS {
                 new.append(&std::mem::take(&mut records))?;
             }
         }

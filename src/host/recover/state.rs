@@ -104,7 +104,7 @@ fn append(
         let entry = replayed::entry_of(LogPosition { term, index }, &envelope)?;
         bytes += entry.data.len();
         batch.push(entry);
-        if BYTES_AT_ONCE <= bytes || entries.peek().is_none() {
+        if bytes >= BYTES_AT_ONCE || entries.peek().is_none() {
             replayed::commit(wal, host, term, &batch, None)?;
             batch.clear();
             bytes = 0;

@@ -165,6 +165,6 @@ mod tests {
             let digest = SharedFile::of(&changed).digest.get();
             State::decode(&[changed, digest.to_vec()].concat()).is_err()
         });
-        assert!(10 < refused.count());
+        assert!(refused.count() > 10);
     }
 }

@@ -128,7 +128,7 @@ impl Driver {
     fn reply(&mut self) {
         let replies = std::mem::take(&mut self.replies);
         let host = Arc::clone(&self.sinks.host);
-        let is_group = 1 < replies.len();
+        let is_group = replies.len() > 1;
         let deliver = move || {
             for (ticket, outcome) in replies {
                 SharedState::deliver(&host.state.replies, ticket, outcome);

@@ -151,7 +151,7 @@ impl Receiver {
             queue.is_awaited = false;
         }
         queue.is_woken = false;
-        let was_full = CAPACITY <= queue.messages.len();
+        let was_full = queue.messages.len() >= CAPACITY;
         let count = most.min(queue.messages.len());
         let taken = queue.messages.drain(..count).collect();
         drop(queue);

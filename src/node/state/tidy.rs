@@ -77,7 +77,7 @@ fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -
 /// `kept` has the last entry and the size of each file. The oldest and the newest stay.
 fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
     let mut removed = Vec::new();
-    while MAX_FILES < kept.len() || MAX_BYTES < kept.iter().map(|(_, bytes, _)| bytes).sum() {
+    while kept.len() > MAX_FILES || kept.iter().map(|(_, bytes, _)| bytes).sum() > MAX_BYTES {
         let gaps = kept.iter().zip(kept.iter().skip(2)).map(|(before, after)| after.0.get() - before.0.get());
         let Some((_, place)) = gaps.zip(1..).min() else { break };
         removed.push(kept.remove(place).2);

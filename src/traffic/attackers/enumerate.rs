@@ -94,7 +94,7 @@ impl Search {
         let attempt = layout::svwar(ends, &extension, &mut exchange.prng);
         self.asked.insert(attempt.branch.clone(), extension);
         self.order.push_back(attempt.branch.clone());
-        if OPEN_REQUESTS < self.order.len()
+        if self.order.len() > OPEN_REQUESTS
             && let Some(oldest) = self.order.pop_front()
         {
             self.asked.remove(&oldest);

@@ -92,7 +92,7 @@ impl Exchange {
         self.next_send = (self.next_send + self.options.pace).max(Instant::now());
         self.open.insert(attempt.branch.clone());
         self.order.push_back(attempt.branch);
-        if OPEN_REQUESTS < self.order.len()
+        if self.order.len() > OPEN_REQUESTS
             && let Some(oldest) = self.order.pop_front()
         {
             self.open.remove(&oldest);

@@ -144,7 +144,7 @@ impl Guesser<'_> {
             Tool::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
         };
         self.recent.push_back((attempt.branch.clone(), self.guesses));
-        if KEPT < self.recent.len() {
+        if self.recent.len() > KEPT {
             self.recent.pop_front();
         }
         self.guesses += 1;

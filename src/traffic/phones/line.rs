@@ -125,7 +125,7 @@ impl Line {
             return self.pending.as_ref().map(|pending| Outgoing::Sip(pending.datagram.clone()));
         }
         if self.voice.take_if(|voice| voice.until <= voice.next).is_some() {
-            let is_caller = 0 < self.dialog.cseq;
+            let is_caller = self.dialog.cseq > 0;
             return is_caller.then(|| self.ask("BYE", None, now));
         }
         let packet = self.voice.as_mut().filter(|voice| voice.next <= now)?.speak();

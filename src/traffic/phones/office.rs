@@ -181,7 +181,7 @@ struct Handset {
 }
 
 fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocket>, OfficeError> {
-    if PHONES < options.phones {
+    if options.phones > PHONES {
         return Err(OfficeError::Phones(options.phones));
     }
     let mut prng = clock::prng().map_err(OfficeError::Seed)?;

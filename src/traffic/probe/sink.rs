@@ -39,7 +39,7 @@ impl Arrivals {
         let Some((run, number)) = identify(datagram) else {
             return false;
         };
-        if !self.runs.contains_key(&run) && RUNS <= self.runs.len() {
+        if !self.runs.contains_key(&run) && self.runs.len() >= RUNS {
             self.not_recorded += 1;
             return true;
         }

@@ -100,7 +100,7 @@ enum Verdict {
 impl Registrar {
     /// A registrar without bindings.
     pub fn new(mut options: RegistrarOptions, prng: Prng) -> Self {
-        while ACCOUNTS < options.accounts.len() {
+        while options.accounts.len() > ACCOUNTS {
             options.accounts.pop_last();
         }
         Self {

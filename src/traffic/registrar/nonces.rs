@@ -38,7 +38,7 @@ impl Nonces {
         let nonce = prng.hex_32();
         self.expiry.insert(nonce.clone(), now.after(self.lifetime));
         self.order.push_back(nonce.clone());
-        if NONCES < self.order.len()
+        if self.order.len() > NONCES
             && let Some(oldest) = self.order.pop_front()
         {
             self.expiry.remove(&oldest);

@@ -82,7 +82,7 @@ impl RegistrarServer {
         options: RegistrarOptions,
         tap: Option<Tap>,
     ) -> Result<Self, ServerError> {
-        if listen.is_empty() || SOCKETS < listen.len() {
+        if listen.is_empty() || listen.len() > SOCKETS {
             return Err(ServerError::Addresses(listen.len()));
         }
         if let Some(address) = listen.iter().find(|address| address.ip().is_unspecified()) {

@@ -50,7 +50,7 @@ impl Switchboard {
     pub(super) fn connect(&mut self, invite: &[u8], caller: SocketAddr, callee: SocketAddr) -> Option<()> {
         self.0.retain(|_, call| !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished));
         let id = sip::parse(invite).ok()?.call_id()?;
-        if MAX_CALLS <= self.0.len() || self.0.contains_key(id) {
+        if self.0.len() >= MAX_CALLS || self.0.contains_key(id) {
             return None;
         }
         self.0.insert(id.to_vec(), Call::open(caller, callee).ok()?);

@@ -31,11 +31,11 @@ impl Echo {
     }
 
     pub(super) const fn has_audio(&self) -> bool {
-        self.has_begun() || 0 < self.received
+        self.has_begun() || self.received > 0
     }
 
     pub(super) const fn is_all_sent(&self) -> bool {
-        self.has_begun() && COUNTED_PACKETS <= self.sent
+        self.has_begun() && self.sent >= COUNTED_PACKETS
     }
 
     pub(super) fn is_whole(&self) -> bool {
@@ -114,7 +114,7 @@ mod tests {
     #[test]
     fn loss_and_jitter_count_from_the_first_echo() {
         let stats = |call: TestCall| (call.fault, call.sent, call.echoed, call.jitter_micros);
-        assert_eq!(stats(heard(|number| (30 < number).then_some(3))), (None, 100, 100, 0));
+        assert_eq!(stats(heard(|number| (number > 30).then_some(3))), (None, 100, 100, 0));
         assert_eq!(stats(heard(|number| (number % 10 != 5).then_some(3))), (None, 100, 90, 0));
         assert_eq!(stats(heard(|number| Some(u64::from(number % 2) * 8))), (None, 100, 100, 8_000));
         let choppy = heard(|number| (number % 4 == 0).then_some(3));

@@ -185,7 +185,7 @@ impl<'a> UserAgent<'a> {
                 continue;
             };
             let Ok(message) = sip::parse(datagram) else { continue };
-            if message.status().is_some_and(|status| 200 <= status)
+            if message.status().is_some_and(|status| status >= 200)
                 && message.branch() == Some(branch.as_bytes())
             {
                 return Ok(Some(datagram.to_vec()));

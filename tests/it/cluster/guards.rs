@@ -173,7 +173,7 @@ fn no_thread_can_dump_its_core_or_gain_privileges() {
     let threads = fs::read_dir(format!("{process}/task")).unwrap();
     let threads: Vec<_> =
         threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("status")).ok()).collect();
-    assert!(3 < threads.len());
+    assert!(threads.len() > 3);
     for status in threads {
         assert_eq!(values(&status, "NoNewPrivs:"), "1");
         let held = u64::from_str_radix(&values(&status, "CapPrm:"), 16).unwrap();

@@ -63,7 +63,7 @@ fn attacks_and_their_days_are_mailed() {
     serve.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").env("DONT_FAKE_MONOTONIC", "1");
     cluster.restart_as(0, serve);
     assert_has(&server.wait_for(ADA, "API Token Expires Soon"), &["Name: backup"]);
-    wait_until("each day has its summary", || 3 <= server.mails_to(NOC, "Daily Attack Summary").len());
+    wait_until("each day has its summary", || server.mails_to(NOC, "Daily Attack Summary").len() >= 3);
     assert_has(&server.wait_for(NOC, "Summary: no attacks"), &["No attacks occurred on"]);
     let summaries = server.mails_to(NOC, "Daily Attack Summary");
     let text = |mail: &Value| mail["text"].as_str().unwrap().to_owned();

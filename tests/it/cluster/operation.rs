@@ -92,7 +92,7 @@ fn without_a_majority_writes_fail_and_reads_work() {
     wait_until("a majority accepts the command", || {
         let answer = cluster.api(left).send(&request).unwrap();
         indices.extend(answer.body["log_index"].as_u64());
-        2 <= indices.len()
+        indices.len() >= 2
     });
     assert_eq!(indices[0], indices[1]);
     cluster.restart((leader + 2) % 3);

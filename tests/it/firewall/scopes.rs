@@ -219,7 +219,7 @@ fn tftp_and_dns_are_rate_limited_per_source() {
                 passed += 1;
                 assert!(passed < 1_000, "{shaped} limits nothing");
             }
-            assert!(50 < passed, "{shaped} passes too few packets of a burst: {passed}");
+            assert!(passed > 50, "{shaped} passes too few packets of a burst: {passed}");
             assert_ne!(drops(&mut firewall, shaped), 0);
             if let Some(other) = other {
                 world.passes(other, port);

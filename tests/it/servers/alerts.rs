@@ -178,7 +178,7 @@ impl AlertFixture {
         };
         wait("the webhook", &|| self.posted(expected, has_ended).is_some());
         let alert = self.posted(expected, has_ended).unwrap();
-        wait("mail", &|| 0 < self.mails_about(&alert, has_ended));
+        wait("mail", &|| self.mails_about(&alert, has_ended) > 0);
         println!("{:6.1} s to the mail about {what}: {}", start.elapsed().as_secs_f32(), alert["text"]);
         wait("the list, status and the metrics", &|| self.all_show(&alert, !has_ended));
         alert

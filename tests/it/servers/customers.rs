@@ -110,7 +110,7 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
             lab.cluster.dropped(Host1).saturating_sub(dropped_by_rules(&lab.cluster.rules(Host1)))
         };
         if has_xdp {
-            wait_until("XDP drops the office", || !answers(&lab, OWN) && 0 < early(&lab));
+            wait_until("XDP drops the office", || !answers(&lab, OWN) && early(&lab) > 0);
         } else {
             let without = |text: String| text.replace("[firewall]\n", "[firewall]\nfast_path = \"off\"\n");
             lab.cluster.reboot(Host1, without);

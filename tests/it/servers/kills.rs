@@ -127,7 +127,7 @@ fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) ->
     lab.run("replication run default_copies --no-wait");
     lab.run("replication resume default_copies");
     wait_until("a part of the copy is at the target", || {
-        spools(lab, Host2).any(|bytes| ARRIVED_BYTES < bytes)
+        spools(lab, Host2).any(|bytes| bytes > ARRIVED_BYTES)
     });
     assert_eq!(tasks(lab).len(), known, "only a routine copy has no task");
     strike(lab);

@@ -252,7 +252,7 @@ impl Lab {
         // A death before any other host has begun its leases looks like a cold start, which waits.
         wait_until("two hosts have leases", || {
             let cluster = self.cluster.answer(Host1, "/cluster");
-            2 <= cluster["hosts"].as_array().unwrap().iter().filter(|candidate| candidate["unplugs"].is_boolean()).count()
+            cluster["hosts"].as_array().unwrap().iter().filter(|candidate| candidate["unplugs"].is_boolean()).count() >= 2
         });
     }
 

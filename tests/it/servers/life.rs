@@ -27,7 +27,7 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
     let options = GuessOptions { attack, target, account: "101".to_owned(), wordlist: words, tool: Tool::Fpbx };
     let guess = move || guess::run(&options, &Stop::new()).unwrap();
     let stats = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess).join().unwrap();
-    assert!(10 <= stats.rejected, "the server has not answered enough guesses: {stats:?}");
+    assert!(stats.rejected >= 10, "the server has not answered enough guesses: {stats:?}");
 }
 
 #[test]

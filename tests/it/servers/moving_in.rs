@@ -241,10 +241,10 @@ fn describe_all(top: &Path, first_id: u32) -> BTreeMap<PathBuf, String> {
         let first_name = first_names.entry((state.dev(), state.ino())).or_insert_with(|| name.clone());
         let owner = [state.uid(), state.gid()].map(|id| id - first_id);
         let mut mode = state.mode();
-        if owner.iter().any(|id| 65_535 < *id) {
+        if owner.iter().any(|id| *id > 65_535) {
             mode &= if state.is_dir() { !0o4000 } else { !0o6000 };
         }
-        let owner = owner.map(|id| if 65_535 < id { NOBODY } else { id });
+        let owner = owner.map(|id| if id > 65_535 { NOBODY } else { id });
         let contents = if state.is_file() { fs::read(&path).unwrap() } else { Vec::new() };
         let data = Vec::from_iter(contents.iter().enumerate().filter(|(_, byte)| **byte != 0));
         let attributes = [ACLS[0], ACLS[1], NOTE].map(|name| attribute(&path, name, first_id));

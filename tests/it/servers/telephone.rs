@@ -47,7 +47,7 @@ fn wait(what: &str, reached: impl FnMut() -> bool) {
 
 /// Hosts with these sections in their configuration. Only emulation gets them a long lease.
 fn bare_lab(test: &str, sections: &str) -> Option<Lab> {
-    if 1 < patience() || Store::chosen().is_machine {
+    if patience() > 1 || Store::chosen().is_machine {
         Lab::bare_with_long_lease(test, sections, EMULATION_STARVES_HOSTS)
     } else {
         Lab::bare_with(test, sections)

@@ -181,7 +181,7 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
         kernel.join().unwrap().into_iter().map(|(field, sum)| (field, billed(&lab, month, field) / sum)),
     );
     println!("billed beside the kernel: {ratios:.4?}\n{}", lab.run(&format!("usage --month {month}")));
-    for (field, ratio) in ratios.iter().filter(|(field, _)| COUNTED.contains(field) || 0 < minutes) {
+    for (field, ratio) in ratios.iter().filter(|(field, _)| COUNTED.contains(field) || minutes > 0) {
         assert!((0.98..=1.02).contains(ratio), "{field}: {ratios:?}");
     }
 }

@@ -81,7 +81,7 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     assert_eq!(wrong, Vec::<String>::new());
     let sent = verdicts.sent_by([office.v4(), office.v6()], u64::MAX);
     println!("the office: {} runs, {sent} packets, no verdict and no note", people.len());
-    assert!(people.len() < OFFICE.len() || 100 < sent, "the office sent too few packets: {sent}");
+    assert!(people.len() < OFFICE.len() || sent > 100, "the office sent too few packets: {sent}");
 }
 
 /// The installed tools, and a folder with their input files.

@@ -201,7 +201,7 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
         match token.as_str() {
             "{" => {
                 depth += 1;
-                if 1 < at && tokens[at - 2] == "mod" {
+                if at > 1 && tokens[at - 2] == "mod" {
                     here.push(before.to_owned());
                     inline.push(depth);
                 }
@@ -227,7 +227,7 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
                     path.push(next.clone());
                     at += 2;
                 }
-                found.extend(absolute(&path, &here, &children).filter(|_| 1 < path.len()));
+                found.extend(absolute(&path, &here, &children).filter(|_| path.len() > 1));
             }
             _ => {}
         }

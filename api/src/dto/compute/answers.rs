@@ -74,10 +74,10 @@ fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
         || exceeds(refused, REFUSED_PERCENT, registered);
     match () {
         () if systems == 0 => Answer::Nothing,
-        () if (0 < down + failing && answering + unchecked == 0) || (0 < refused && registered == 0) => {
+        () if (down + failing > 0 && answering + unchecked == 0) || (refused > 0 && registered == 0) => {
             Answer::No
         }
-        () if 0 < down || is_troubled => Answer::NotAll,
+        () if down > 0 || is_troubled => Answer::NotAll,
         // Phones that are registered, or calls that they have made, are the evidence.
         () if answering == 0 || registered + health.calls + health.recent_calls == 0 => Answer::Unknown,
         () => Answer::Yes,
@@ -88,7 +88,7 @@ fn hosts(Overview { health, hosts, survives, .. }: &Overview) -> Answer {
     match () {
         () if health.servers == 0 => Answer::Nothing,
         () if *survives => Answer::Yes,
-        () if hosts.iter().any(|host| 0 < host.no_copy) => Answer::No,
+        () if hosts.iter().any(|host| host.no_copy > 0) => Answer::No,
         () => Answer::NotYet,
     }
 }
@@ -100,16 +100,16 @@ fn backups(Overview { backups, gaps, .. }: &Overview) -> Answer {
         () if backups.ok && backups.proven == 0 => Answer::Unknown,
         () if backups.ok => Answer::Yes,
         () if backups.no_backup + backups.late == 0 && !has_failed => Answer::NotYet,
-        () if 0 < backups.fresh => Answer::NotAll,
+        () if backups.fresh > 0 => Answer::NotAll,
         () => Answer::No,
     }
 }
 
 fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
     match () {
-        () if alerts.ok && 0 < alerts.waiting => Answer::NotAll,
+        () if alerts.ok && alerts.waiting > 0 => Answer::NotAll,
         () if alerts.ok => Answer::Yes,
-        () if 0 < alerts.waiting => Answer::No,
+        () if alerts.waiting > 0 => Answer::No,
         () if gaps.iter().any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) => {
             Answer::Unknown
         }

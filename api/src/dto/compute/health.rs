@@ -79,7 +79,7 @@ impl<'a> ComputeView<'a> {
             (ServerTrouble::Alert, alerts.iter().any(has_no_other_word)),
             (
                 ServerTrouble::BadCalls,
-                service.and_then(|other_service| other_service.recent_calls.as_ref()).is_some_and(|calls| 0 < calls.bad),
+                service.and_then(|other_service| other_service.recent_calls.as_ref()).is_some_and(|calls| calls.bad > 0),
             ),
             (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
             (ServerTrouble::LateCopy, self.has_late_recovery_point(server)),

@@ -24,7 +24,7 @@ impl ComputeView<'_> {
     pub(super) fn leads_to_closed_port(self, server: &Server, forward: Forward) -> bool {
         let port = forward.to_port;
         let sip = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
-        let is_for_calls = (forward.protocol == Protocol::Udp && FIRST_AUDIO_PORT <= port)
+        let is_for_calls = (forward.protocol == Protocol::Udp && port >= FIRST_AUDIO_PORT)
             || sip.iter().any(|range| range.has(port));
         !is_for_calls && server.profile.ports().open_to(forward.protocol, port).is_empty()
     }
@@ -70,13 +70,13 @@ fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
         let answered = visitors(&visits, false);
         ports.push(VisitedPort {
             port: format!("{port}/{}", protocol.name()),
-            exposed: 0 < answered.count && stored.open_to(protocol, port) == [OpenTo::Everybody],
+            exposed: answered.count > 0 && stored.open_to(protocol, port) == [OpenTo::Everybody],
             answered,
             refused: visitors(&visits, true),
         });
     }
     ports.sort_by_key(|port| port.answered.count == 0);
-    let partial = seen.is_partial || MAX_PORTS < ports.len();
+    let partial = seen.is_partial || ports.len() > MAX_PORTS;
     ports.truncate(MAX_PORTS);
     let phones = seen.phones.iter().map(ToString::to_string).collect();
     ServerPortVisits { watched_seconds: seen.watched_seconds, ports, partial, phones }

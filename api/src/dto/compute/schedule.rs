@@ -77,7 +77,7 @@ impl ComputeView<'_> {
             servers: servers.iter().map(|server| ServerName::new(server.id, &server.profile.name)).collect(),
             enabled: schedule.is_enabled,
             every_minutes: schedule.cycle_minutes,
-            at: (MIN_CYCLE_WITH_START_TIME <= schedule.cycle_minutes)
+            at: (schedule.cycle_minutes >= MIN_CYCLE_WITH_START_TIME)
                 .then(|| format!("{:02}:{:02}", schedule.start_minute / 60, schedule.start_minute % 60)),
             time_zone: schedule.time_zone.clone(),
             limit_mbps: schedule.limit_mbps,
@@ -99,7 +99,7 @@ impl ComputeView<'_> {
         plan: &ScheduleState,
         took: Option<Duration>,
     ) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
-        let is_listed = |plan: &ScheduleState| plan.schedule.is_enabled && 30 <= plan.schedule.cycle_minutes;
+        let is_listed = |plan: &ScheduleState| plan.schedule.is_enabled && plan.schedule.cycle_minutes >= 30;
         let starts = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
         let length = move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
         let others = self

@@ -27,8 +27,8 @@ pub(crate) fn server_created(started: StartedTask, accounts: Vec<SipAccount>) ->
 pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
     let average = mbps(rate.bytes, rate.millis);
     // A backup within one pool transfers no bytes, so it gets no warning.
-    let is_judged = 0 < rate.bytes
-        && MIN_MILLIS_FOR_RATE_WARNING <= rate.millis
+    let is_judged = rate.bytes > 0
+        && rate.millis >= MIN_MILLIS_FOR_RATE_WARNING
         && rate.limiter != Limiter::TooLittleData;
     let is_low = is_judged && average < SLOW_LINK_MBPS;
     TransferRate {
@@ -151,7 +151,7 @@ impl<'a> ComputeView<'a> {
             if !self.compute.awaits_phones(task, self.now) { return None; }
             self.health_of(server).filter(|seen| seen.log_since == server.condition.1)?.service.phones_back.clone()
         };
-        task.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
+        task.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| count.phones > 0)
     }
 
     pub(super) fn idle_wait(self, task: &decide::Task) -> Option<IdleWait> {

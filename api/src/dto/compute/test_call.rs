@@ -32,7 +32,7 @@ pub(crate) fn test_call(RecordedTestCall { at, occasion, call }: RecordedTestCal
         packets_sent: call.sent,
         packets_received: call.received,
         packets_echoed: call.echoed,
-        jitter_ms: (0 < call.echoed).then(|| f64::from(call.jitter_micros) / 1_000.0),
+        jitter_ms: (call.echoed > 0).then(|| f64::from(call.jitter_micros) / 1_000.0),
         mos: call.score(),
     }
 }

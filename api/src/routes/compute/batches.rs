@@ -131,7 +131,7 @@ async fn update_command(
     if !may_enter || work.to.is_some() { return Ok(None); }
     let Some(program) = program else { return Ok(None) };
     let json = serde_json::to_vec(&command).unwrap_or_default();
-    if MAX_COMMAND_BYTES < json.len() || command.iter().any(|word| word.contains('\0')) {
+    if json.len() > MAX_COMMAND_BYTES || command.iter().any(|word| word.contains('\0')) {
         let advice = RefusalText::advised(
             "it may have 16 KiB of text",
             "copy a longer script in with `palisade server cp`",

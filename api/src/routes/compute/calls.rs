@@ -85,7 +85,7 @@ struct ListQuery {
 
 fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiError> {
     match typed.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
-        Some(text) if MAX_TEXT_BYTES < text.len() || text.contains(char::is_control) => {
+        Some(text) if text.len() > MAX_TEXT_BYTES || text.contains(char::is_control) => {
             Err(ApiError::invalid_parameter(
                 parameter,
                 format!("is not one line of up to {MAX_TEXT_BYTES} bytes, such as 104"),
@@ -167,7 +167,7 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     let mut seen = BTreeMap::new();
     messages.retain(|message| {
         seen.insert((message.inbound, message.text.clone()), message.micros)
-            .is_none_or(|at| SAME_WITHIN_MICROS <= message.micros - at)
+            .is_none_or(|at| message.micros - at >= SAME_WITHIN_MICROS)
     });
     Ok(CallTrace { call, messages, more: answer.more, gaps: answer.gaps })
 }

@@ -181,7 +181,7 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_of(&call)?;
     let PostCustomerEntries { networks, seconds, note } = call.json().await?;
-    if Text::MAX_LENGTH < note.len() {
+    if note.len() > Text::MAX_LENGTH {
         return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
     }
     let networks = parse_networks(&networks)?;

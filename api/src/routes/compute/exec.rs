@@ -68,7 +68,7 @@ async fn start_command(
     else {
         return Err(unreadable("is missing"));
     };
-    if MAX_COMMAND_BYTES < text.len() {
+    if text.len() > MAX_COMMAND_BYTES {
         return Err(unreadable("is longer than 128 KiB"));
     }
     let exec: Exec =

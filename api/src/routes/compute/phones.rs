@@ -132,7 +132,7 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
         parse_network("system", &typed).map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
     };
     let system = system.map(read).transpose()?;
-    if MAX_SEARCH_BYTES < q.len() {
+    if q.len() > MAX_SEARCH_BYTES {
         return Err(ApiError::invalid_parameter(
             "q",
             "is longer than any account; give a part of one, or an address",

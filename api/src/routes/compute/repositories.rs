@@ -193,7 +193,7 @@ fn checked_variables(variables: BTreeMap<String, String>) -> Result<Vec<(String,
 async fn seal(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError> {
     let json = serde_json::to_vec(secrets);
     let json = json.map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
-    if MAX_SECRET_BYTES < json.len() {
+    if json.len() > MAX_SECRET_BYTES {
         return Err(ApiError::invalid_field("variables", "password and keys may have 16 KiB together"));
     }
     Ok(app.ports.secrets.seal(json, REPOSITORY_SECRETS.to_owned()).await?)

@@ -179,7 +179,7 @@ fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> 
     schedule.is_enabled = form.enabled.unwrap_or(schedule.is_enabled);
     schedule.cycle_minutes = form.every_minutes.unwrap_or(schedule.cycle_minutes);
     schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
-    schedule.limit_mbps = form.limit_mbps.map_or(schedule.limit_mbps, |limit| (0 < limit).then_some(limit));
+    schedule.limit_mbps = form.limit_mbps.map_or(schedule.limit_mbps, |limit| (limit > 0).then_some(limit));
     match (&mut schedule.destination, form.keep) {
         (Destination::Host(_, keep) | Destination::AnyHost(keep) | Destination::Site(_, keep), Some(new)) => {
             *keep = new

@@ -221,7 +221,7 @@ fn parse_own_rules(form: ServerProtection) -> Result<OwnRules, ApiError> {
 /// Refuses a disk limit below the server's current data, since it could then write nothing. Only
 /// its host knows the amount.
 async fn refuse_disk_below_data(call: &mut Call, id: ServerId, wanted: Option<u64>) -> Result<(), ApiError> {
-    let Some(wanted) = wanted.filter(|bytes| 0 < *bytes) else { return Ok(()) };
+    let Some(wanted) = wanted.filter(|bytes| *bytes > 0) else { return Ok(()) };
     let shrinks = |server: &&Server| {
         server.profile.engine == EngineKind::Lxc
             && ServerOption::disk_bytes(&server.profile.options).is_none_or(|had| wanted < *had)

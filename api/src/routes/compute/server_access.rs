@@ -151,7 +151,7 @@ impl ServerAccess {
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");
             }
-            if rights.user.is_some() && MAX_TIME_WITHOUT_LEADER <= self.app.ports.reads.cluster().staleness {
+            if rights.user.is_some() && self.app.ports.reads.cluster().staleness >= MAX_TIME_WITHOUT_LEADER {
                 return ApiError::new(
                     Code::NoLeader,
                     "this host reaches no leader, so it cannot check your rights",

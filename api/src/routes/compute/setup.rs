@@ -50,7 +50,7 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
     check_variables(&setup.environment)?;
     let json = serde_json::to_vec(setup)
         .map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
-    if MAX_SETUP_BYTES < json.len() {
+    if json.len() > MAX_SETUP_BYTES {
         let (field, advice) = match setup.user_data.is_empty() {
             true => (
                 "env",
@@ -76,7 +76,7 @@ pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -
     let is_machine = engine == Some(EngineKind::Qemu);
     let (field, advice) = if is_machine && !setup.environment.is_empty() {
         ("env", "a virtual machine takes no variables; write them in its user data")
-    } else if setup.user_data.is_empty() || (is_machine && MAX_SETUP_BYTES < setup.user_data.len()) {
+    } else if setup.user_data.is_empty() || (is_machine && setup.user_data.len() > MAX_SETUP_BYTES) {
         // Too long a text is refused when it is sealed.
         return Ok(());
     } else if is_machine {

@@ -20,7 +20,7 @@ pub(super) fn validation_error(text: &str) -> Option<String> {
         );
     }
     let is_list = start.strip_prefix("#cloud-config")?.starts_with('-');
-    if MAX_BRACKETS < text.matches(['[', '{']).count() {
+    if text.matches(['[', '{']).count() > MAX_BRACKETS {
         return Some(format!("it has more than {MAX_BRACKETS} brackets; fetch a part with #include"));
     }
     let (line, what) = unusual_whitespace(text).or_else(|| syntax_error(text, is_list))?;

@@ -64,7 +64,7 @@ impl File {
         let too_large =
             |excess: String| ApiError::new(Code::BodyTooLarge, format!("{excess}; nothing was imported"));
         let lines = bytes.split_inclusive(|byte| *byte == b'\n').count();
-        if MOST_LINES < lines {
+        if lines > MOST_LINES {
             return Err(too_large(format!("the file has more than {MOST_LINES} lines")));
         }
         let mut file = Self::new(*list);
@@ -83,7 +83,7 @@ impl File {
                 answer.lines = summary.lines;
                 answer.remarks = summary.remarks;
                 let cut = format!("notes are cut to {} characters; {cut_notes} had more", Text::MAX_NOTE);
-                if 0 < *cut_notes { answer.remarks.push(cut); }
+                if *cut_notes > 0 { answer.remarks.push(cut); }
             }
             Err(unreadable) => {
                 file = Self::new(*list);
@@ -108,7 +108,7 @@ impl File {
     }
 
     fn is_too_long(&self) -> bool {
-        capacity(self.list) < self.entries.len() || MOST_LINES < self.networks
+        capacity(self.list) < self.entries.len() || self.networks > MOST_LINES
     }
 
     fn add(&mut self, line: usize, found: Found<'_>, options: &Options) {

@@ -25,7 +25,7 @@ fn acknowledged_entries_survive_random_faults() {
         let told = chaos.cluster.hosts.values().flat_map(|host| &host.told);
         installed += told.filter(|effect| matches!(effect, Effect::SnapshotInstalled { .. })).count();
     }
-    assert!(0 < installed, "no host ever needed a snapshot");
+    assert!(installed > 0, "no host ever needed a snapshot");
 }
 
 struct Chaos {
@@ -91,7 +91,7 @@ impl Chaos {
     fn retire(&mut self, id: HostId) {
         let (first, commit) = self.cluster.held(id);
         let base = first + self.random.next() % (commit - first + 1);
-        if 0 < commit {
+        if commit > 0 {
             self.cluster.retire(id, LogIndex::new(base));
         }
     }

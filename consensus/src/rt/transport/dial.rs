@@ -122,7 +122,7 @@ impl Dialler<'_> {
     async fn serve_configured(&mut self, opened: Opened) {
         let began = Instant::now();
         opened.serve(self.shared, false).await;
-        let has_lasted = MAX_DETOUR <= began.elapsed();
+        let has_lasted = began.elapsed() >= MAX_DETOUR;
         self.detour = if has_lasted { MIN_DETOUR } else { (self.detour * 2).clamp(MIN_DETOUR, MAX_DETOUR) };
         self.first = 1;
     }

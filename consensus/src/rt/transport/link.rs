@@ -155,7 +155,7 @@ impl Queue {
     /// remaining bytes.
     fn take_into(&mut self, taken: &mut Vec<PeerMessage>, max_bytes: usize) -> usize {
         let mut left = max_bytes;
-        while 0 < left
+        while left > 0
             && let Some(message) = self.pop()
         {
             left = left.saturating_sub(size(&message));

@@ -73,7 +73,7 @@ impl Slots {
         // it.
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         let held = sources.get(&source).copied().unwrap_or_default();
-        if MAX_OF_SOURCE <= held {
+        if held >= MAX_OF_SOURCE {
             return None;
         }
         sources.insert(source, held + 1);

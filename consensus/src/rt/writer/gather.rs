@@ -94,7 +94,7 @@ impl Gathered {
 
     /// Whether no more requests should be added.
     pub fn is_full(&self) -> bool {
-        GATHER_BYTES <= self.bytes
+        self.bytes >= GATHER_BYTES
     }
 
     /// The newest hard state among the requests.

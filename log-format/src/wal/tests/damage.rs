@@ -111,7 +111,7 @@ fn a_missing_sector_of_the_last_batch_is_torn_and_zeroed() {
         let (wal, recovered) = open(&disk).unwrap();
         let TailEnd::Torn { offset, batch, zeroed_bytes, .. } = recovered.ended else { panic!("not torn") };
         assert_eq!((offset, batch), (BATCH_2, BatchNumber::new(2)));
-        assert!(0 < zeroed_bytes);
+        assert!(zeroed_bytes > 0);
         assert_eq!(recovered.last, position(1, 1));
         let bytes = disk.contents(Path::new(FILE)).unwrap();
         assert!(bytes[2 * BLOCK..].iter().all(|byte| *byte == 0));

@@ -123,9 +123,9 @@ fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retir
         |disk, is_done, place| {
             let (wal, recovered) = open(disk).unwrap_or_else(|error| panic!("{place}: {error}"));
             let base = recovered.base;
-            assert!(base.index.get() < 8 && (!is_done || 1 < base.index.get()), "{place}: {base}");
+            assert!(base.index.get() < 8 && (!is_done || base.index.get() > 1), "{place}: {base}");
             assert_eq!(wal.reader().term(base.index), Some(base.term), "{place}");
-            if 1 < base.index.get() {
+            if base.index.get() > 1 {
                 assert_eq!(base.term, Term::new(3), "{place}");
             }
             let first = base.index.get() + 1;
@@ -271,7 +271,7 @@ fn a_power_cut_while_the_log_restarts_leaves_the_old_or_the_new_one() {
         drop(wal);
         open(disk).unwrap_or_else(|error| panic!("{place}, once more: {error}"));
     });
-    assert!(found.iter().all(|count| 0 < *count), "{found:?}");
+    assert!(found.iter().all(|count| *count > 0), "{found:?}");
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
         let event = codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
         let names = page.take_apart(&payload).into_keys().chain([row_of(payload.kind, payload.schema)]);
         let highest = names.filter_map(|name| rows.get(&name).copied()).max();
-        let needed = Some(event.level()).filter(|level| OLDEST_LEVEL < *level);
+        let needed = Some(event.level()).filter(|level| *level > OLDEST_LEVEL);
         assert_eq!(needed, highest, "{}: see src/event/versions.rs", payload.name);
     }
 }

@@ -15,9 +15,10 @@ pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const FRESH_FOR: Duration = Duration::from_millis(1_500);
 /// How long the gateway may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
-/// After so long without an answer, the host looks for other signs of its uplink.
+/// After this long without an answer, the host looks for other signs that its uplink works.
 const DOUBT_AFTER: Duration = Duration::from_secs(2);
-/// After so long without an answer, the gateway is silent, or the bridge drops IP packets.
+/// After this long without an answer, the gateway counts as silent, or the bridge as dropping IP
+/// packets.
 const LOST_AFTER: Duration = Duration::from_secs(10);
 /// The number of unanswered probes that is required in addition to [`LOST_AFTER`].
 const LOST_AFTER_PROBES: u32 = 3;
@@ -29,14 +30,14 @@ const PORT_SETTLES: Duration = Duration::from_secs(35);
 /// A host counts as unreachable after this long without a beacon. The log learns of a dead host
 /// sooner.
 const UNHEARD_AFTER: Duration = Duration::from_secs(20);
-/// An agent that has not worked for so long was frozen, and has observed nothing meanwhile.
+/// An agent that has not run for this long was frozen, and has observed nothing meanwhile.
 const FROZEN_AFTER: Duration = Duration::from_secs(2);
 
 /// What is known of the gateway of a network.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Gateway {
     pub(super) asked_at: Option<Duration>,
-    /// When it last answered, and with which MAC address.
+    /// When the gateway last answered, and with which MAC address.
     answer: Option<(Duration, Mac)>,
     /// The time of the first probe since that answer, and the number of such probes.
     open_questions: Option<(Duration, u32)>,
@@ -49,7 +50,8 @@ impl Gateway {
         self.answer.is_some_and(|(at, _)| now < at + FRESH_FOR)
     }
 
-    /// With many networks the budget delays the probes, which must not count against a gateway.
+    /// Whether the gateway counts as reachable. With many networks the budget delays the probes,
+    /// which must not count against a gateway.
     pub(super) fn is_reached(&self, now: Duration) -> bool {
         let is_overdue = self.open_questions.is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
         self.is_fresh(now) || (self.answer.is_some() && !is_overdue)
@@ -88,7 +90,7 @@ pub(super) struct Probe {
     pub(super) network: ProbedNetwork,
     pub(super) gateway: Gateway,
     began: Duration,
-    /// Since when the agent has worked without a pause, and when it last did.
+    /// Since when the agent has run without a pause, and when it last ran.
     awake_since: Duration,
     last_tick: Duration,
     next_beacon: Duration,
@@ -98,7 +100,8 @@ pub(super) struct Probe {
     /// Since when the port is known to pass frames.
     passes_since: Option<Duration>,
     peers: BTreeMap<HostId, Peer>,
-    /// The hosts whose doubts have come since the last beacon. Only hosts can sign one.
+    /// The hosts whose `Doubt` frames have arrived since the last beacon. Only hosts can sign such
+    /// a frame.
     doubters: BTreeSet<HostId>,
     signs: ConnectivitySigns,
 }
@@ -184,7 +187,7 @@ impl Probe {
     pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
         let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
-        if 0 < missed {
+        if missed > 0 {
  gateway.steady_since = None;
 }
         gateway.open_questions = Some((since, missed.saturating_add(1)));
@@ -240,10 +243,10 @@ impl Probe {
     fn silent_since(&self, now: Duration) -> Option<Duration> {
         let (since, count) = self.gateway.open_questions?;
         let has_waited = since.max(self.awake_since) + LOST_AFTER <= now + PROBE_INTERVAL;
-        (has_waited && LOST_AFTER_PROBES <= count).then_some(since)
+        (has_waited && count >= LOST_AFTER_PROBES).then_some(since)
     }
 
-    /// Whether the gateway's silence is no sign of a lost uplink.
+    /// Whether other evidence shows that the uplink works although the gateway is silent.
     pub(super) fn is_outvoted(&self, now: Duration) -> bool {
         #[cfg(bug = "probe_outvotes_traffic")]
         if log_format::planted::is_on("probe_outvotes_traffic") {
@@ -267,7 +270,7 @@ impl Probe {
         let passes_since = self.passes_since.unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
         let has_waited = passes_since + LOST_AFTER <= now;
         let is_looping = is_recent(self.looped_at, now);
-        let is_filtered = !is_looping && has_waited && LOST_AFTER_PROBES <= self.unlooped;
+        let is_filtered = !is_looping && has_waited && self.unlooped >= LOST_AFTER_PROBES;
         // A port that passes nothing at all says nothing about the firewall.
         let is_connected = gateway.is_some() || self.is_outvoted(now);
         let is_known = match is_connected {

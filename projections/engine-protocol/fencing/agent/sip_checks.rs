@@ -33,7 +33,8 @@ pub(super) enum ServerStatus {
     Healthy,
     /// Only the server's kernel answers.
     InDoubt,
-    /// The agent of its host answers for the server, or nothing does. A check would add nothing.
+    /// Either the agent of the server's host answers for it, or nothing does. A SIP check would add
+    /// no information.
     Undisturbed,
 }
 
@@ -47,7 +48,7 @@ struct Round {
 struct SipCheck {
     target: SipTarget,
     status: ServerStatus,
-    /// Whether it has answered, and has missed no round since while its host was well.
+    /// Whether the server has answered, and has since missed no round while its host was healthy.
     has_answered: bool,
     /// The round that waits for its answer.
     round: Option<Round>,

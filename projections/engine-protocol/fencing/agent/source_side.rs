@@ -14,7 +14,7 @@ use super::{AgentAction, Frame, Gateway, LocalServer, NoticeKind};
 const LISTENING_LASTS: Duration = Duration::from_secs(2);
 /// How often the server's address is probed for a duplicate, and how long an answer is awaited.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
-/// The number of those probes. One is not enough, since a frame can be lost.
+/// The number of probes for a duplicate address. One is not enough, since a frame can be lost.
 const QUESTIONS: u8 = 2;
 /// For this long a server that is off the network is reported as `Here`, since its lease is about
 /// to reopen. After that it must not delay its failover.
@@ -33,12 +33,12 @@ struct Listening {
 #[derive(Debug, Clone, Copy, Default)]
 struct Server {
     listening: Option<Listening>,
-    /// When the network was last asked for its address.
+    /// When the server's address was last probed for a duplicate.
     asked_at: Option<Duration>,
     /// Since when the server has been reported as `Here` although it is off the network.
     promised_since: Option<Duration>,
     answered_at: Option<Duration>,
-    /// The epoch of its successor.
+    /// The epoch in which another host took the server over.
     replaced_in: Epoch,
 }
 
@@ -84,8 +84,8 @@ impl SourceSide {
             }
             self.servers.insert(local.server, server);
         }
-        // The budget lets many servers open only one after the other. Those that wait are still
-        // here.
+        // The budget makes many leases reopen one after the other. Servers that are still waiting
+        // continue to be reported as `Here`.
         for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
             server.promised_since = None;
         }
@@ -115,7 +115,7 @@ impl SourceSide {
         }
     }
 
-    /// Takes a notice about a server, and returns whether to answer that it is here.
+    /// Handles a notice about a server, and returns whether to answer with `Here`.
     pub(super) fn is_here(
         &mut self,
         held: &LocalServer,
@@ -151,6 +151,6 @@ impl Server {
         self.has_waited_for_answer(now)
             && self
                 .listening
-                .is_some_and(|listening| listening.since + LISTENING_LASTS <= now && QUESTIONS <= listening.questions)
+                .is_some_and(|listening| listening.since + LISTENING_LASTS <= now && listening.questions >= QUESTIONS)
     }
 }

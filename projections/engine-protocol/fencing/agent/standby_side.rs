@@ -25,7 +25,7 @@ pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
 pub const CLAIMS_LAST: Duration = Duration::from_secs(7);
 /// The shortest silence that leads to a failover: 10 s without any link, plus the time to answer.
 pub const SILENCE_LASTS: Duration = Duration::from_millis(10_300);
-/// After so long without an answer, a server is silent.
+/// After this long without an answer, a server counts as silent.
 const SILENT_AFTER: Duration = Duration::from_secs(2);
 /// A longer pause between two claims restarts the count of [`CLAIMS_LAST`].
 const LONGEST_PAUSE: Duration = Duration::from_millis(600);
@@ -45,23 +45,25 @@ const MISSES: usize = 3;
 pub(super) enum AnsweredBy {
     /// The fence agent of its host.
     Agent,
-    /// Its kernel, or its PBX.
+    /// The server's kernel or its PBX.
     Server,
 }
 
 /// What the watched servers of one host have in common.
 #[derive(Debug, Clone, Copy, Default)]
 struct Holder {
-    /// Whether one of them has answered without the agent. Some may then run while others do not.
+    /// Whether one of the servers has answered by itself, not through the agent. Some may then run
+    /// while others do not.
     is_alive: bool,
     has_answered_lately: bool,
     misses: usize,
 }
 
 impl Holder {
-    /// The budget cannot probe each server of a dead host in time, so a few stand for all.
+    /// Whether the host's servers count as silent. The budget cannot probe each server of a dead
+    /// host in time, so a few represent all.
     const fn is_silent(self) -> bool {
-        !self.is_alive && !self.has_answered_lately && MISSES <= self.misses
+        !self.is_alive && !self.has_answered_lately && self.misses >= MISSES
     }
 
     const fn is_undecided(self) -> bool {
@@ -74,9 +76,9 @@ struct Server {
     order: WatchedServer,
     /// Since when the server has not answered, while the gateway has.
     unanswered_since: Duration,
-    /// When it last answered, and how.
+    /// When the server last answered, and how.
     answer: Option<(Duration, AnsweredBy)>,
-    /// From when on the server itself is probed.
+    /// The time from which the server itself is probed.
     arp_from: Duration,
     asked_at: Option<Duration>,
     /// Whether the last probe awaits its answer, and how many probes were missed.
@@ -85,7 +87,7 @@ struct Server {
     /// Whether the standby reached the gateway at the last tick, and what it knew of the host.
     is_reached: bool,
     holder: Holder,
-    /// Since when it is claimed without a pause, and when it last was.
+    /// When the current unbroken series of claims began, and when its last claim was sent.
     claims: Option<(Duration, Duration)>,
 }
 
@@ -114,7 +116,7 @@ impl Server {
     }
 
     fn is_silent(&self, now: Duration) -> bool {
-        self.unanswered_since + SILENT_AFTER <= now && (MISSES <= self.misses || self.holder.is_silent())
+        self.unanswered_since + SILENT_AFTER <= now && (self.misses >= MISSES || self.holder.is_silent())
     }
 
     fn count_silence_from(&mut self, now: Duration) {
@@ -227,8 +229,8 @@ impl StandbySide {
         }
     }
 
-    /// Returns the next probe for a server. If its PBX has fallen silent, the kernel's answer
-    /// counts only if its port sees that it serves others.
+    /// Returns the next probe for a server. If the server's PBX has fallen silent, its kernel's
+    /// answer counts only if its port sees it serving other clients.
     pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(ServerId) -> bool, now: Duration) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
             let is_undecided = (1..MISSES).contains(&server.misses);
@@ -304,8 +306,8 @@ impl StandbySide {
         let is_ticking = now <= self.last_tick + LONGEST_PAUSE;
         let watch_status = |server: &Server| {
             let is_silent = is_ticking && server.is_silent(now);
-            // An answer holds until the server's next probe, however many others are probed
-            // meanwhile.
+            // An answer stays valid until the server's next probe, however many other servers are
+            // probed meanwhile.
             let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
             let has_answered = holds || server.has_answered_lately(now);
             WatchStatus {

@@ -113,7 +113,7 @@ impl User {
 impl Totp {
     /// Whether only a recovery code is accepted.
     pub const fn is_locked(&self) -> bool {
-        MAX_WRONG_CODES <= self.wrong_codes
+        self.wrong_codes >= MAX_WRONG_CODES
     }
 }
 
@@ -316,7 +316,7 @@ impl Accounts {
         let ApiTokenCreated { user, token: id, name, hash, restrictions } = created;
         // The leader has accepted a new token, so if the set is full, the token with the earliest
         // expiry has already expired.
-        let full = self.users.get(&user.id).filter(|user| MAX_API_TOKENS <= user.tokens.len());
+        let full = self.users.get(&user.id).filter(|user| user.tokens.len() >= MAX_API_TOKENS);
         let held = full.into_iter().flat_map(|user| &user.tokens);
         if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id))).min()
         {

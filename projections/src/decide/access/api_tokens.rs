@@ -42,7 +42,7 @@ impl Rules<'_> {
         if self.accounts.token(created.token).is_some() {
             return Err(Refused::Exists("token", created.token.to_string()));
         }
-        if MAX_API_TOKENS <= self.accounts.tokens_of(user, self.now).count() {
+        if self.accounts.tokens_of(user, self.now).count() >= MAX_API_TOKENS {
             return Err(Refused::TokenLimit);
         }
         Ok(vec![ApiTokenCreated { user: user.person(), ..created }.into()])

@@ -20,7 +20,7 @@ impl Rules<'_> {
         if self.accounts.has_customer(&customer) {
             return Err(Refused::Exists("customer", customer));
         }
-        if MAX_CUSTOMERS <= self.accounts.customers.len() {
+        if self.accounts.customers.len() >= MAX_CUSTOMERS {
             return Err(Refused::Full("customers", MAX_CUSTOMERS));
         }
         Ok(vec![CustomerCreated { customer }.into()])

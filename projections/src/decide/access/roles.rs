@@ -90,7 +90,7 @@ impl Rules<'_> {
             None if self.accounts.role(&role.name).is_some() => {
                 return Err(Refused::Exists("role", role.name));
             }
-            None if MAX_ROLES <= self.accounts.roles.len() => return Err(Refused::Full("roles", MAX_ROLES)),
+            None if self.accounts.roles.len() >= MAX_ROLES => return Err(Refused::Full("roles", MAX_ROLES)),
             None => self.check_customer("partition", &role.customer)?,
         }
         if let Some(unknown) = role.privileges.iter().find(|name| Privilege::from_name(name).is_none()) {

@@ -116,7 +116,7 @@ impl Sessions {
     /// Forgets the host's session that ended first, or else its oldest one.
     fn evict_if_full(&mut self, host: HostId) {
         let of_host = || self.by_id.values().filter(|session| session.began.host == host);
-        if REMEMBERED <= of_host().count()
+        if of_host().count() >= REMEMBERED
             && let Some(first) = of_host().min_by_key(|session| (session.is_open, session.changed))
         {
             let id = first.began.session;

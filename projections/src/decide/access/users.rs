@@ -23,7 +23,7 @@ impl Rules<'_> {
         if self.accounts.user(created.user).is_some() {
             return Err(Refused::Exists("user", created.profile.email));
         }
-        if MAX_USERS <= self.accounts.users.len() {
+        if self.accounts.users.len() >= MAX_USERS {
             return Err(Refused::Full("users", MAX_USERS));
         }
         Ok(vec![created.into()])

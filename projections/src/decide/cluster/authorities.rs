@@ -85,7 +85,7 @@ impl Authorities {
 pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec<Event>, Rejection> {
     let field = "certificate";
     let count = added.certificate.len();
-    if MAX_CERTIFICATE_BYTES < count {
+    if count > MAX_CERTIFICATE_BYTES {
         return Err(Rejection::TooMany { field, count, limit: MAX_CERTIFICATE_BYTES });
     }
     let key_hash = key_hash(&added.certificate).ok_or(Rejection::NoCertificate)?;
@@ -98,10 +98,10 @@ pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec
     }
     // The first CA, which is in no event, is always the first to be retired.
     let unnamed = usize::from(retired.is_empty());
-    if MAX_AUTHORITIES <= unnamed + trusted.len() {
+    if unnamed + trusted.len() >= MAX_AUTHORITIES {
         return Err(Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES });
     }
-    if MAX_AUTHORITIES_EVER <= trusted.len() + retired.len() {
+    if trusted.len() + retired.len() >= MAX_AUTHORITIES_EVER {
         return Err(Rejection::ListFull { list: "authorities ever named", limit: MAX_AUTHORITIES_EVER });
     }
     Ok(vec![added.into()])
@@ -116,7 +116,7 @@ pub(in crate::decide) fn retire(model: &Model, retired: AuthorityRetired) -> Res
     if authorities.trusted.last().is_none_or(|(newest, _)| *newest == retired.key_hash) {
         return Err(Rejection::LastAuthority);
     }
-    if MAX_AUTHORITIES_EVER <= authorities.retired.len() {
+    if authorities.retired.len() >= MAX_AUTHORITIES_EVER {
         return Err(Rejection::ListFull { list: "retired authorities", limit: MAX_AUTHORITIES_EVER });
     }
     Ok(vec![retired.into()])

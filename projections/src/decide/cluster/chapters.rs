@@ -149,7 +149,7 @@ impl Chapters {
         let witnesses = BTreeSet::new();
         let is_rolled_up = false;
         self.by_number.insert(chapter, Chapter { last, cut_at, seal, witnesses, is_rolled_up });
-        while MAX_CHAPTERS < self.by_number.len() {
+        while self.by_number.len() > MAX_CHAPTERS {
             self.by_number.pop_first();
         }
         self.last_cut = Some((chapter, last));
@@ -177,7 +177,7 @@ pub fn due(model: &Model, now: Timestamp, limits: &ChapterLimits, stats: &LogSta
     let entries = last.get().saturating_sub(before.get());
     let is_of_yesterday = chapters.open_since.is_some_and(|since| day_of(since) < day_of(now));
     let is_full = limits.entries <= entries || limits.bytes <= stats.bytes;
-    (0 < entries && (is_of_yesterday || is_full)).then_some(CommandBody::CutChapter { last })
+    (entries > 0 && (is_of_yesterday || is_full)).then_some(CommandBody::CutChapter { last })
 }
 
 fn day_of(at: Timestamp) -> u64 {
@@ -268,7 +268,7 @@ pub(in crate::decide) fn roll_up(
 ) -> Result<Vec<Event>, Rejection> {
     let field = "counts";
     let count = counts.len();
-    if MAX_ROLLED_UP < count {
+    if count > MAX_ROLLED_UP {
         return Err(Rejection::TooMany { field, count, limit: MAX_ROLLED_UP });
     }
     if let Some((upto, _)) = model.chapters.erased_upto

@@ -439,7 +439,7 @@ fn check(model: &Model, host: HostId, addresses: usize) -> Result<(), Rejection>
     if host == HostId::default() {
         return Err(Rejection::UnknownHost { host });
     }
-    if MAX_ADDRESSES_OF_HOST < addresses {
+    if addresses > MAX_ADDRESSES_OF_HOST {
         return Err(Rejection::TooMany {
             field: "addresses",
             count: addresses,
@@ -452,10 +452,10 @@ fn check(model: &Model, host: HostId, addresses: usize) -> Result<(), Rejection>
     }
     match model.hosts.state(host) {
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
-        None if MAX_HOSTS <= model.hosts.by_id.len() => {
+        None if model.hosts.by_id.len() >= MAX_HOSTS => {
             Err(Rejection::ListFull { list: "hosts", limit: MAX_HOSTS })
         }
-        None if MAX_MEMBERS <= model.hosts.members().count() => {
+        None if model.hosts.members().count() >= MAX_MEMBERS => {
             Err(Rejection::ListFull { list: "hosts", limit: MAX_MEMBERS })
         }
         Some(HostState::Active | HostState::Inactive { .. }) | None => Ok(()),

@@ -52,7 +52,7 @@ impl JoinToken {
     /// maximum lifetime left was issued with a wrong clock, and counts as expired.
     pub fn has_expired(&self, now: Times) -> bool {
         let left = self.expires.since(now.clock);
-        self.void_at <= now.log || left.is_zero() || LONGEST + CLOCK_TOLERANCE < left
+        self.void_at <= now.log || left.is_zero() || left > LONGEST + CLOCK_TOLERANCE
     }
 }
 
@@ -145,8 +145,7 @@ pub(in crate::decide) fn issue(
     if model.join_tokens.get(token).is_some() {
         return Err(Rejection::JoinTokenExists { token });
     }
-    if MAX_JOIN_TOKENS
-        <= model.join_tokens.by_id.values().filter(|token| is_remembered(token, now.log)).count()
+    if model.join_tokens.by_id.values().filter(|token| is_remembered(token, now.log)).count() >= MAX_JOIN_TOKENS
     {
         return Err(Rejection::ListFull { list: "join tokens", limit: MAX_JOIN_TOKENS });
     }

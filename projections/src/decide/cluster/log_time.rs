@@ -29,7 +29,7 @@ pub struct Times {
 impl Times {
     /// Whether the log is ahead by more than [`CLOCK_TOLERANCE`].
     pub fn is_log_ahead(self) -> bool {
-        CLOCK_TOLERANCE < self.log.since(self.clock)
+        self.log.since(self.clock) > CLOCK_TOLERANCE
     }
 
     /// The time of a log that is ahead, after `passed` of real time.

@@ -22,7 +22,7 @@ pub struct States(BTreeMap<ChapterNumber, BTreeMap<HostId, Announced>>);
 impl States {
     pub(super) fn note(&mut self, saved: &StateSaved) {
         self.0.entry(saved.chapter).or_default().insert(saved.host, (saved.form, saved.hash));
-        while MAX_STATES < self.0.len() {
+        while self.0.len() > MAX_STATES {
             self.0.pop_first();
         }
     }
@@ -60,7 +60,7 @@ impl States {
 
     /// The newest chapter that several hosts have saved, if this host's state differs from another's.
     pub fn disputed(&self, host: HostId) -> Option<ChapterNumber> {
-        let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| 1 < hosts.len())?;
+        let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| hosts.len() > 1)?;
         let &(form, hash) = hosts.get(&host)?;
         (self.agreed(*chapter, form, 1) != Some(hash)).then_some(*chapter)
     }

@@ -126,7 +126,7 @@ impl<'a> Rules<'a> {
     /// The events that start a requested task and, if needed, list its steps. Refuses if too many
     /// tasks are running.
     pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
-        if MAX_OPEN_TASKS <= self.compute.open.len() {
+        if self.compute.open.len() >= MAX_OPEN_TASKS {
             return Err(Refused::Full("tasks at work", MAX_OPEN_TASKS));
         }
         self.require_share_of_tasks(subject.as_ref())?;

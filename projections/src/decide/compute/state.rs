@@ -237,8 +237,8 @@ impl ScheduleState {
     /// all servers or had servers still waiting.
     pub fn is_cycle_too_short(&self) -> bool {
         let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
-        2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(SkipReason::StillRunning)).count()
-            || 2 <= since_waiting.filter(|run| run.slot.is_some()).count()
+        self.runs.iter().rev().take_while(|run| run.skip == Some(SkipReason::StillRunning)).count() >= 2
+            || since_waiting.filter(|run| run.slot.is_some()).count() >= 2
     }
 
     /// Whether the schedule replicates to a host or a site, rather than making backups.
@@ -426,7 +426,7 @@ impl Compute {
     /// Whether a host takes its replicated servers off the network when it loses contact with the
     /// majority. If not, its servers may still be running while it is unreachable.
     pub fn has_leases(&self, host: HostId) -> bool {
-        self.host(host).is_some_and(|known| 0 < known.lease_seconds)
+        self.host(host).is_some_and(|known| known.lease_seconds > 0)
     }
 
     /// Finds a pool by its host and name.

@@ -57,7 +57,7 @@ impl Mail {
     /// When the mail server last accepted a mail. `None` if it accepts none at present, or if a
     /// mail to the provider has failed or was deferred since.
     pub fn proven_at(&self) -> Option<Timestamp> {
-        if 0 < self.outbox.queue(Channel::Mail).held_up() { return None; }
+        if self.outbox.queue(Channel::Mail).held_up() > 0 { return None; }
         self.last_success()
     }
 
@@ -71,7 +71,7 @@ impl Mail {
 
     /// When the webhook last accepted a message, unless one has failed since.
     pub fn webhook_proven_at(&self) -> Option<Timestamp> {
-        if 0 < self.outbox.queue(Channel::Webhook).held_up() { return None; }
+        if self.outbox.queue(Channel::Webhook).held_up() > 0 { return None; }
         self.webhook_accepted_at
     }
 
@@ -135,7 +135,7 @@ impl Mail {
         accounts: &Accounts,
         concerns: impl Fn(&str) -> bool,
     ) -> Vec<MessagesQueued> {
-        if !self.is_notifying() || MAX_WAITING / 2 <= self.outbox.queue(Channel::Mail).waiting().len() {
+        if !self.is_notifying() || self.outbox.queue(Channel::Mail).waiting().len() >= MAX_WAITING / 2 {
             return Vec::new();
         }
         let mut by_customer = BTreeMap::<&String, BTreeSet<&String>>::new();

@@ -107,7 +107,7 @@ impl Alerts {
     }
 
     pub(super) fn is_rate_limited(&self, customer: &str, now: Timestamp) -> bool {
-        let notified = self.notified.get(customer).filter(|notified| ALERT_MAILS_PER_CUSTOMER <= notified.len());
+        let notified = self.notified.get(customer).filter(|notified| notified.len() >= ALERT_MAILS_PER_CUSTOMER);
         notified.and_then(VecDeque::front)
             .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATE_LIMIT_WINDOW)
     }
@@ -205,15 +205,15 @@ pub(super) fn silence(
     now: Timestamp,
 ) -> Result<Option<Event>, Refused> {
     let known = &model.mail.alerts;
-    if MAX_SILENCE_SECONDS < silenced.seconds {
+    if silenced.seconds > MAX_SILENCE_SECONDS {
         let seconds = silenced.seconds.to_string();
         return Err(Refused::invalid("seconds", &seconds, "is more than 30 days; use up to 2592000"));
     }
     let is_silenced = known.silenced_until(&silenced.alert, now).is_some();
-    if !is_silenced && MAX_OPEN_ALERTS <= known.silences.values().filter(|until| now < **until).count() {
+    if !is_silenced && known.silences.values().filter(|until| now < **until).count() >= MAX_OPEN_ALERTS {
         return Err(Refused::Full("silenced alerts", MAX_OPEN_ALERTS));
     }
-    Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
+    Ok((is_silenced || silenced.seconds > 0).then(|| silenced.into()))
 }
 
 /// Ends an alert that is based on remembered failures.

@@ -125,7 +125,7 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
 
 /// One mail for each new block, or else one for the attack, within the rate limits.
 fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
-    let left = Some(model.mail.attack_mails_left(at)).filter(|left| 0 < *left)?;
+    let left = Some(model.mail.attack_mails_left(at)).filter(|left| *left > 0)?;
     // If a source is already blocked, a mail about it was due when that block began.
     let is_known =
         |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });

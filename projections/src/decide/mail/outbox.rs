@@ -109,7 +109,7 @@ impl Message {
     /// Whether a host may claim the message: it is unclaimed, the claiming host is inactive, or the
     /// claim has expired.
     pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
-        self.claim.is_none_or(|claim| !is_active(claim.host) || CLAIM_TIMEOUT <= now.since(claim.at))
+        self.claim.is_none_or(|claim| !is_active(claim.host) || now.since(claim.at) >= CLAIM_TIMEOUT)
     }
 
     /// The attempt that is under way.
@@ -171,7 +171,7 @@ impl Queue {
         if let Some(message) = self.waiting.remove(&number) {
             let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };
             self.failed.push_back(failed);
-            if MAX_FAILED < self.failed.len() {
+            if self.failed.len() > MAX_FAILED {
                 let oldest = self.failed.iter().position(|message| message.is_for_customer);
                 self.failed.remove(oldest.unwrap_or(0));
             }
@@ -258,10 +258,10 @@ impl Outbox {
             Channel::Mail => queue
                 .waiting()
                 .filter(is_ready)
-                .min_by_key(|message| (message.is_for_customer || 0 < message.attempts, message.due)),
+                .min_by_key(|message| (message.is_for_customer || message.attempts > 0, message.due)),
             Channel::Webhook => {
                 let is_overtaken = |message: &&Message| {
-                    ATTEMPTS_IN_ORDER <= message.attempts && message.claim.is_none() && now < message.due
+                    message.attempts >= ATTEMPTS_IN_ORDER && message.claim.is_none() && now < message.due
                 };
                 queue.waiting().find(|message| !is_overtaken(message)).filter(is_ready)
             }

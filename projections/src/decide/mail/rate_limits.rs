@@ -82,7 +82,7 @@ impl Mail {
         };
         let waiting = self.outbox.queue(Channel::Mail).waiting().len();
         // A busy customer is stopped sooner, which leaves space in the queue for the quiet ones.
-        let is_crowded = MAX_WAITING_FOR_CUSTOMERS <= waiting + count.min(waiting);
+        let is_crowded = waiting + count.min(waiting) >= MAX_WAITING_FOR_CUSTOMERS;
         let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
             format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
         } else if of_customer <= count {

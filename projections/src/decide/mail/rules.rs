@@ -98,7 +98,7 @@ pub(in crate::decide) fn decide(
             rights.require(Privilege::SettingsEdit)?;
             let queues = Channel::ALL.map(|channel| mail.outbox.queue(channel));
             let count: usize = queues.iter().map(|queue| queue.waiting().len() + queue.failed().len()).sum();
-            (0 < count).then(|| MessagesRetried { count: count as u64 }.into())
+            (count > 0).then(|| MessagesRetried { count: count as u64 }.into())
         }
     };
     Ok(decided.into_iter().collect())
@@ -154,7 +154,7 @@ fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full) =
-        customers.iter().find(|name| MAX_OF_CUSTOMER <= model.mail.subscriptions.others(name, user.id))
+        customers.iter().find(|name| model.mail.subscriptions.others(name, user.id) >= MAX_OF_CUSTOMER)
     {
         let detail = format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
         return Err(Refused::conflict("list_full", detail));
@@ -164,7 +164,7 @@ fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
     let of_provider =
         others.filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
-    if customers.is_empty() && MAX_SUBSCRIBERS <= of_provider.count() {
+    if customers.is_empty() && of_provider.count() >= MAX_SUBSCRIBERS {
         return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
     }
     Ok(())

@@ -97,7 +97,7 @@ pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notific
         let advice = format!("is too many; name {MAX_RECIPIENTS} at most, or a mailing list");
         return Err(Refused::invalid("recipients", extra, advice));
     }
-    if MINUTES_A_DAY <= wanted.daily_minute {
+    if wanted.daily_minute >= MINUTES_A_DAY {
         return Err(Refused::invalid("daily_at", &wanted.daily_at(), "is not a time of day such as 07:00"));
     }
     let advice = "is not a time zone; use a name such as Europe/Sarajevo or UTC";

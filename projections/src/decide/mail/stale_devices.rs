@@ -53,7 +53,7 @@ impl Mail {
         if !(self.is_notifying()
             && is_known
             && last <= *since
-            && PAUSE <= now.since(last)
+            && now.since(last) >= PAUSE
             && today < MAX_A_DAY)
         {
             return None;

@@ -263,7 +263,7 @@ impl Mail {
     fn record_queued_topic(&mut self, topic: &Topic, at: Timestamp) {
         match *topic {
             Topic::Attack { group, .. } => {
-                if MAX_ATTACK_MAILS_A_DAY <= self.attacks.len() {
+                if self.attacks.len() >= MAX_ATTACK_MAILS_A_DAY {
                     self.attacks.pop_front();
                 }
                 self.attacks.push_back((at, group));

@@ -139,7 +139,7 @@ impl Histories {
             self.ages.remove(&(*last, source));
         }
         blocks.push_back(at);
-        while MAX_BLOCKS_REMEMBERED < blocks.len() {
+        while blocks.len() > MAX_BLOCKS_REMEMBERED {
             blocks.pop_front();
         }
         self.ages.insert((at, source));
@@ -224,7 +224,7 @@ impl Addresses {
 
     /// When the automatic denials end because the list is full, the earliest first.
     pub(crate) fn crowded_out(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
-        let is_full = MAX_DENIED <= self.denied.len();
+        let is_full = self.denied.len() >= MAX_DENIED;
         let oldest = if is_full { self.automatic.iter() } else { std::collections::btree_set::Iter::default() };
         oldest.map(|(since, network)| (since.after(DENIED_AT_LEAST), *network))
     }
@@ -309,7 +309,7 @@ impl Addresses {
             let count = self.blocks_counted_at(*source, system, *scope, at).saturating_add(1);
             self.system_blocks.insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
         }
-        if 0 < *block_count {
+        if *block_count > 0 {
             self.histories.push(*source, victim_of(reason), Seen::One(host), at);
         }
     }

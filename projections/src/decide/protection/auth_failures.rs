@@ -103,7 +103,7 @@ impl Window {
     }
 
     fn is_proven(&self) -> bool {
-        self.buckets.iter().any(|bucket| 0 < bucket.tally.proven)
+        self.buckets.iter().any(|bucket| bucket.tally.proven > 0)
     }
 }
 
@@ -158,7 +158,7 @@ impl AuthFailures {
 
     /// Adds a new source, if the limit allows it.
     fn insert(&mut self, source: IpAddr, window: Window) {
-        if MAX_FAILING_SOURCES <= self.sources.len() {
+        if self.sources.len() >= MAX_FAILING_SOURCES {
             self.evicted = self.evicted.saturating_add(1);
             if self.weak_ages.is_empty() && !window.is_proven() {
                 return;

@@ -183,7 +183,7 @@ pub(in crate::decide) fn countable(
     observed_at: Timestamp, at: Timestamp,
 ) -> Vec<(IpAddr, Tally)> {
     let mut sums: Vec<(IpAddr, Tally)> = Vec::new();
-    if AUTH_FAILURE_WINDOW < at.since(observed_at) {
+    if at.since(observed_at) > AUTH_FAILURE_WINDOW {
         return sums;
     }
     // All other rules are triggered by a single host, so there is nothing to sum.
@@ -215,7 +215,7 @@ pub(in crate::decide) fn block_all(
     if items.is_empty() {
         return Err(Rejection::EmptyList { field: "items" });
     }
-    if MAX_BATCH < items.len() {
+    if items.len() > MAX_BATCH {
         return Err(Rejection::TooMany { field: "items", count: items.len(), limit: MAX_BATCH });
     }
     let mut seen = BTreeSet::new();
@@ -344,7 +344,7 @@ fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
     let hosts = Seen::One(offence.seen.host);
     if let BlockReason::Attack { evidence: evidence @ Evidence::Proven, .. } = &mut offence.reason
         && (model.addresses.is_corroborated(source, victims, hosts, at)
-            || CORROBORATING_BLOCKS <= model.addresses.blocks_counted(source, at))
+            || model.addresses.blocks_counted(source, at) >= CORROBORATING_BLOCKS)
     {
         *evidence = Evidence::Corroborated;
     }

@@ -127,7 +127,7 @@ pub(in crate::decide) fn name(endpoints: &Endpoints, wished: EndpointNamed) -> R
     check_length("customer", &wished.customer)?;
     match endpoints.0.get(&network, ANY_TIME) {
         Some(held) if held.name == wished.name && held.customer_label == wished.customer => Ok(Vec::new()),
-        None if MAX_ENDPOINTS <= endpoints.0.len() => {
+        None if endpoints.0.len() >= MAX_ENDPOINTS => {
             Err(Rejection::ListFull { list: "endpoints", limit: MAX_ENDPOINTS })
         }
         Some(_) | None => Ok(vec![EndpointNamed { network, ..wished }.into()]),

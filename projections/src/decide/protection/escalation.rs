@@ -116,6 +116,6 @@ mod tests {
     fn blocks_of_one_command_end_at_different_times() {
         let block = BlockId::new([1; 16]);
         let ends = (1..=50_u8).map(|last| jittered(3_600, block, IpAddr::from([192, 0, 2, last])));
-        assert!(40 < ends.collect::<std::collections::BTreeSet<_>>().len());
+        assert!(ends.collect::<std::collections::BTreeSet<_>>().len() > 40);
     }
 }

@@ -124,7 +124,7 @@ impl Feed {
         let before = self.file.filter(|file| self.asked_at <= file.at)?.entries;
         let less = before.min(entries);
         let more = before.max(entries);
-        let is_odd = FEW < more && less.saturating_mul(MOST_CHANGE) < more;
+        let is_odd = more > FEW && less.saturating_mul(MOST_CHANGE) < more;
         is_odd.then(|| {
             format!("it had {before} entries and now has {entries}; check the list, and refresh the feed if that is right")
         })
@@ -221,7 +221,7 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
         }
         (FeedEvent::Subscribed(subscribed), held) => {
             check(&subscribed)?;
-            if held.is_none() && MAX_FEEDS <= feeds.0.len() {
+            if held.is_none() && feeds.0.len() >= MAX_FEEDS {
                 return Err(Rejection::ListFull { list: "feeds", limit: MAX_FEEDS });
             }
             Some(FeedEvent::Subscribed(subscribed))
@@ -253,7 +253,7 @@ fn check(
     FeedSubscribed { feed, url, lasts_seconds, mode: _, by: _ }: &FeedSubscribed,
 ) -> Result<(), Rejection> {
     let is_plain = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || *byte == b'-';
-    if feed.is_empty() || MAX_FEED_NAME < feed.as_bytes().len() || !feed.as_bytes().iter().all(is_plain) {
+    if feed.is_empty() || feed.as_bytes().len() > MAX_FEED_NAME || !feed.as_bytes().iter().all(is_plain) {
         return Err(Rejection::FeedName);
     }
     // A URL of the maximum length may have been truncated.

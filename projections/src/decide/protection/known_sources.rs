@@ -239,7 +239,7 @@ impl KnownSources {
         let what = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);
         self.spared_count += slots_used(&what);
-        self.forget_spared_while(|list, count| MAX_SPARED < count || list.at.after(SPARED_LASTS) <= at);
+        self.forget_spared_while(|list, count| count > MAX_SPARED || list.at.after(SPARED_LASTS) <= at);
         self.spared.insert(pair, Report { index, at, what }, usize::MAX);
     }
 
@@ -305,7 +305,7 @@ pub(in crate::decide) fn remove(
     if known_sources.of(source, at).next().is_none() {
         return Err(Rejection::NotAKnownSource { address: source });
     }
-    if known_sources.removal(source, at).is_none() && MAX_KNOWN_SOURCE_REMOVALS <= known_sources.removals(at).count() {
+    if known_sources.removal(source, at).is_none() && known_sources.removals(at).count() >= MAX_KNOWN_SOURCE_REMOVALS {
         return Err(Rejection::ListFull { list: "removed partners", limit: MAX_KNOWN_SOURCE_REMOVALS });
     }
     Ok(vec![KnownSourceRemoved { source, by }.into()])

@@ -120,7 +120,7 @@ fn decide_items<T>(
     if count == 0 {
         return Err(Rejection::EmptyList { field: "items" });
     }
-    if MAX_LISTED < count {
+    if count > MAX_LISTED {
         return Err(Rejection::TooMany { field: "items", count, limit: MAX_LISTED });
     }
     let mut seen = BTreeSet::new();

@@ -82,7 +82,7 @@ impl AttackedPairs {
         self.forget_ended(at);
         let pairs = self.0.entry(pair.source).or_default();
         pairs.retain(|(held, _)| *held != pair);
-        if MAX_VICTIMS <= pairs.len() {
+        if pairs.len() >= MAX_VICTIMS {
             pairs.sort_by_key(|(held, until)| std::cmp::Reverse((*until, *held)));
             pairs.pop();
         }

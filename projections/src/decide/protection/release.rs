@@ -57,7 +57,7 @@ pub(in crate::decide) fn unblock_all(
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     let field = "addresses";
-    if MAX_UNBLOCKED < networks.len() {
+    if networks.len() > MAX_UNBLOCKED {
         return Err(Rejection::TooMany { field, count: networks.len(), limit: MAX_UNBLOCKED });
     }
     let networks: BTreeSet<IpNet> = networks.into_iter().map(canonical_network).collect();

@@ -351,7 +351,7 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
         SettingChange::BlockThreshold(threshold) => {
             check_range(field, u64::from(*threshold), 0, u64::from(MAX_BLOCK_THRESHOLD))
         }
-        SettingChange::BlockedUserAgents(agents) if MAX_USER_AGENTS < agents.len() => {
+        SettingChange::BlockedUserAgents(agents) if agents.len() > MAX_USER_AGENTS => {
             Err(Rejection::TooMany { field, count: agents.len(), limit: MAX_USER_AGENTS })
         }
         SettingChange::BlockedUserAgents(agents) => match agents.iter().find(|agent| is_blank(agent)) {
@@ -360,7 +360,7 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
         },
         SettingChange::Geo(geo) | SettingChange::GeoTrial { geo, until: _ } => {
             let GeoProtection { is_on, policy, countries } = geo;
-            if MAX_COUNTRIES < countries.len() {
+            if countries.len() > MAX_COUNTRIES {
                 return Err(Rejection::TooMany { field, count: countries.len(), limit: MAX_COUNTRIES });
             }
             // An empty allowlist of countries would block everyone; an empty denylist is harmless.

@@ -171,7 +171,7 @@ impl HostRow {
         let test = SystemTest { tester: *tester, outcome: *outcome, detail: detail.clone(), at, passed };
         self.tests.insert(*system, test);
         self.tests.retain(|_, test| at.since(test.at) < TESTS_KEPT_FOR);
-        if MAX_TESTED_SYSTEMS < self.tests.len()
+        if self.tests.len() > MAX_TESTED_SYSTEMS
             && let Some(oldest) = self.tests.iter().min_by_key(|(_, test)| test.at).map(|(system, _)| *system)
         {
             self.tests.remove(&oldest);

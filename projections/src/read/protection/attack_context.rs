@@ -30,7 +30,7 @@ impl<T: PartialEq> Changes<T> {
         if self.0.back().is_some_and(|(_, last)| *last == value) {
             return;
         }
-        if MAX_CHANGES <= self.0.len() {
+        if self.0.len() >= MAX_CHANGES {
             self.0.pop_front();
         }
         self.0.push_back((index, value));

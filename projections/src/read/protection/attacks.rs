@@ -175,7 +175,7 @@ impl AttackLog {
         self.rows += 1;
         self.text_bytes += text_bytes;
         self.tail.push(Arc::new(row));
-        if TAIL_ROWS <= self.tail.len() {
+        if self.tail.len() >= TAIL_ROWS {
             self.segments.push(Arc::new(Segment::of(self.tail.iter().map(Arc::as_ref))));
             self.tail.clear();
             self.join_equals();
@@ -193,7 +193,7 @@ impl AttackLog {
         }
         self.dropped = 0;
         // The first segment still contains the dropped rows, which must be erased.
-        if 0 < self.gone && let Some(first) = self.segments.first_mut() {
+        if self.gone > 0 && let Some(first) = self.segments.first_mut() {
             let kept = Segment::join(&[(first.as_ref(), self.gone..first.len())]);
             *first = Arc::new(kept);
             self.gone = 0;
@@ -271,7 +271,7 @@ impl AttackLog {
         while let Some(first) = self.segments.len().checked_sub(JOINED) {
             let last = self.segments.get(first..).unwrap_or_default();
             let rows = last.first().map_or(0, |segment| segment.len());
-            if MOST_ROWS < rows * JOINED || last.iter().any(|segment| segment.len() != rows) {
+            if rows * JOINED > MOST_ROWS || last.iter().any(|segment| segment.len() != rows) {
                 return;
             }
             let gone = if first == 0 { std::mem::take(&mut self.gone) } else { 0 };

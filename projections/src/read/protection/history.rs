@@ -47,7 +47,7 @@ impl AttackHistory {
         match event {
             ChapterEvent::Cut(ChapterCut { chapter, last: _ }) => {
                 self.cuts.insert(*chapter, at);
-                while MAX_CHAPTERS < self.cuts.len() {
+                while self.cuts.len() > MAX_CHAPTERS {
                     self.cuts.pop_first();
                 }
                 None
@@ -69,7 +69,7 @@ impl AttackHistory {
     fn add(&mut self, AttackCount { day, host, attack, count }: &AttackCount) {
         let held = self.counts.entry((*day, *host, *attack)).or_default();
         *held = held.saturating_add(*count);
-        while MAX_ATTACK_COUNTS < self.counts.len() {
+        while self.counts.len() > MAX_ATTACK_COUNTS {
             self.counts.pop_first();
         }
     }

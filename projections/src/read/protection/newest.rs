@@ -44,7 +44,7 @@ impl<K: Ord + Copy> Newest<K> {
         if self.added.back().is_none_or(|(last, ..)| *last <= index) {
             self.added.push_back((index, since, key));
         }
-        while MAX_HIDDEN < self.added.len() {
+        while self.added.len() > MAX_HIDDEN {
             let first = self.added.pop_front();
             self.forgotten = first.map_or(self.forgotten, |(index, ..)| self.forgotten.max(index));
         }
@@ -64,7 +64,7 @@ impl<K: Ord + Copy> Newest<K> {
     pub(super) fn page(&self, hidden: impl Iterator<Item = (Timestamp, K)>, page: Page) -> Option<Found<K>> {
         let mut positions = BTreeSet::new();
         for (count, (since, key)) in hidden.enumerate() {
-            if MAX_HIDDEN <= count {
+            if count >= MAX_HIDDEN {
                 return None;
             }
             positions.extend(self.rows.position(&(Reverse(since), key)));
@@ -145,7 +145,7 @@ mod tests {
     fn a_page_costs_the_same_in_a_long_list_and_all_pages_twice_as_much_in_twice_the_list() {
         let (all, page) = cost(100_000, 200);
         let (all_of_double, page_of_double) = cost(200_000, 200);
-        assert!(0 < page && page_of_double <= page + 8, "{page} and {page_of_double} comparisons");
+        assert!(page > 0 && page_of_double <= page + 8, "{page} and {page_of_double} comparisons");
         assert!(10 * all_of_double <= 22 * all, "{all} and {all_of_double} comparisons");
     }
 

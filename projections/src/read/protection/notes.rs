@@ -40,7 +40,7 @@ pub struct NoteLog {
 impl NoteLog {
     pub(in crate::read) fn add(&mut self, row: NoteRow) {
         self.forget_before(row.at);
-        while MAX_NOTES <= self.rows.len() {
+        while self.rows.len() >= MAX_NOTES {
             self.rows.pop_front();
             self.dropped = self.dropped.saturating_add(1);
         }

@@ -49,7 +49,7 @@ impl SettingsView {
     /// made at most one change of its own before a user's first.
     fn was_chosen_below_level_18(&self) -> bool {
         let is_by_person = self.last_change.as_ref().is_some_and(|change| change.by != Actor::System);
-        is_by_person || 1 < self.current.version
+        is_by_person || self.current.version > 1
     }
 
     /// Begins to record choices, starting from a value that every host can compute, even one that

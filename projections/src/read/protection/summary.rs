@@ -93,7 +93,7 @@ impl SummaryView {
             return;
         }
         self.latest.push_back((address, block));
-        while MAX_LATEST_BLOCKS < self.latest.len() {
+        while self.latest.len() > MAX_LATEST_BLOCKS {
             self.latest.pop_front();
         }
     }

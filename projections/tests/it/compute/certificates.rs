@@ -116,7 +116,7 @@ fn after_a_failover_the_certificate_stays_and_is_not_known_to_be_in_use() {
     cluster.certify().issue(90).install(None);
     assert!(cluster.certificate().installed().is_some());
     cluster.fail_over();
-    assert!(cluster.certificate().installed().is_none() && 0 < cluster.minutes_to_order());
+    assert!(cluster.certificate().installed().is_none() && cluster.minutes_to_order() > 0);
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn a_server_that_has_not_changed_keeps_its_point_which_counts_as_new() {
     cluster.finish_routines(RoutineResult::Unchanged);
     let after = cluster.replicas_of("pbx");
     assert_eq!((after.len(), after[0].id), (1, before.id));
-    assert!(299 <= after[0].taken_at.since(before.taken_at).as_secs());
+    assert!(after[0].taken_at.since(before.taken_at).as_secs() >= 299);
 }
 
 #[test]

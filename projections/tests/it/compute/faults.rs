@@ -52,10 +52,10 @@ impl Cluster {
 fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
     let mut cluster = Cluster::protected(Automatic);
     assert_eq!(cluster.first_stall_report(0, |_| Some((7, true, false))), Some(15));
-    assert_eq!(cluster.first_stall_report(0, |at| Some((7, false, 5 <= at))), Some(15));
+    assert_eq!(cluster.first_stall_report(0, |at| Some((7, false, at >= 5))), Some(15));
     assert_eq!(cluster.first_stall_report(0, |at| Some((at, true, false))), None, "it keeps up with a busy log");
     assert_eq!(cluster.first_stall_report(30, |_| Some((7, false, true))), Some(45), "there was no leader");
-    assert_eq!(cluster.first_stall_report(0, |at| (20 <= at).then_some((7, false, at < 24))), None, "it was cut off");
+    assert_eq!(cluster.first_stall_report(0, |at| (at >= 20).then_some((7, false, at < 24))), None, "it was cut off");
     cluster.note_fault(ONE, HostFault::Stalled, true);
     assert_eq!(cluster.first_stall_report(0, |at| Some((at.max(20), true, false))), Some(21), "it works again");
 }

@@ -154,7 +154,7 @@ fn a_silent_target_is_outwaited_and_keeps_what_the_machine_may_have_written() {
     assert_eq!(cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "gone"))), []);
     let planned = planned_actions(cluster.state(), THREE, Some(&[])).remove(0);
     let Action::Report(lapsed) = planned.action else { panic!("{planned:?}") };
-    assert!(20 < planned.after.as_secs());
+    assert!(planned.after.as_secs() > 20);
     cluster.report(THREE, lapsed);
     let left = Vec::from_iter(
         cluster.state().leftovers().map(|(left, _)| (left.server, left.place.host, left.remains)),

@@ -76,7 +76,7 @@ fn a_server_of_a_silent_host_is_unknown_and_not_up() {
     cluster.world.pass(100);
     let now = cluster.world.now;
     let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);
-    assert!(down.unplanned.is_zero() && Duration::from_secs(100) <= down.unknown, "{down:?}");
+    assert!(down.unplanned.is_zero() && down.unknown >= Duration::from_secs(100), "{down:?}");
 }
 
 #[test]

@@ -208,7 +208,7 @@ fn a_copy_that_never_ends_delays_no_other_server() {
                 copies += 1;
             }
         }
-        assert!(5 <= copies && cluster.state().open_tasks().count() == 1, "{copies} with {limit_mbps:?}");
+        assert!(copies >= 5 && cluster.state().open_tasks().count() == 1, "{copies} with {limit_mbps:?}");
     }
 }
 

@@ -13,7 +13,7 @@ const HOSTS: [HostId; 3] = [ONE, TWO, THREE];
 fn began_at(level: u32) -> Cluster {
     let mut cluster = Cluster { world: World::new(), pbx: ServerId::default(), credential: None };
     // From level 16 on, a log's first entry raises its level.
-    if 16 <= level {
+    if level >= 16 {
         raise(&mut cluster, 15);
     }
     for (number, host) in (1..).zip(HOSTS) {

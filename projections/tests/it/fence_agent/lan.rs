@@ -185,7 +185,7 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
     assert!(lan.is_lost());
     for to in [None, Some(ROUTER)] {
         let question = AgentAction::Send("lan".to_owned(), Frame::WhoHas(address(1), to));
-        assert!(3 < lan.sent.iter().filter(|(_, act)| *act == question).count());
+        assert!(lan.sent.iter().filter(|(_, act)| *act == question).count() > 3);
     }
     lan.agent.hear_traffic("lan", lan.now);
     assert!(!lan.is_lost());
@@ -230,7 +230,7 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
     let is_asked = |lan: &Lan, number| lan.sent.iter().any(|(_, act)| *act == AgentAction::AskSip(target(number)));
     let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
     lan.pass(3, pbx);
-    assert!(8 <= servers(&lan));
+    assert!(servers(&lan) >= 8);
     lan.pass(97, pbx);
     assert!(requests(&lan) <= 100 + 16);
     assert!(2 * servers(&lan) <= requests(&lan) + 16);

@@ -80,7 +80,7 @@ impl Reader {
         let message = transit.message;
         let is_refusal = match status {
             401 | 407 => request.has_credentials && !is_stale(message),
-            _ => 400 <= status && status != 423,
+            _ => status >= 400 && status != 423,
         };
         if is_refusal {
             self.note_indicator(transit.from.ip(), is_known_source(), || {

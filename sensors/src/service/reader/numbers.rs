@@ -52,7 +52,7 @@ impl Numbers {
 }
 
 pub(super) fn is_number(user: &[u8]) -> bool {
-    NUMBER_DIGITS <= user.iter().filter(|byte| byte.is_ascii_digit()).count()
+    user.iter().filter(|byte| byte.is_ascii_digit()).count() >= NUMBER_DIGITS
 }
 
 fn ending(user: &[u8]) -> Id {

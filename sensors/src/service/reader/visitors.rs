@@ -46,10 +46,10 @@ impl Visitors {
         if known.session.0 != client.port() {
             known.session = session;
         }
-        if VISITS_APART <= now.since(known.visited_at) {
+        if now.since(known.visited_at) >= VISITS_APART {
             known.visits = known.visits.saturating_add(1);
             known.visited_at = now;
         }
-        VISITS <= known.visits || LASTS_AFTER <= now.since(known.session.1)
+        known.visits >= VISITS || now.since(known.session.1) >= LASTS_AFTER
     }
 }

@@ -187,7 +187,7 @@ impl Situation {
                 let is_reported = if matches!(about, About::Victim(_)) {
                     (1..=MAX_MESSAGES).contains(&count)
                 } else {
-                    0 < count
+                    count > 0
                 };
                 (!is_reported).then(|| format!("{count} messages say that {what}"))
             }

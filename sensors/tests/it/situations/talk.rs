@@ -176,7 +176,7 @@ impl Call {
 /// A call that is answered or refused after some seconds.
 pub(super) fn call(wire: &mut Wire, way: Way, user: &str, rings: u64, status: u16) {
     let call = Call::place(wire, way, user);
-    if 0 < rings {
+    if rings > 0 {
         call.hear(wire, 180);
         rest(wire, rings);
     }

@@ -47,7 +47,7 @@ impl World {
     }
 
     pub(super) fn cut_management(&mut self, _: &mut Choice) -> Option<()> {
-        let members = Some(self.source.members()).filter(|all| 1 < all.len())?;
+        let members = Some(self.source.members()).filter(|all| all.len() > 1)?;
         for host in members {
             self.set_cut(host, true);
         }

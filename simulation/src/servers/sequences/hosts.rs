@@ -90,7 +90,7 @@ impl World {
     pub(super) fn hang_disk(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self
             .busy_host(choice)
-            .filter(|host| 1 < self.source.members().len() && self.source.follows(*host))?;
+            .filter(|host| self.source.members().len() > 1 && self.source.follows(*host))?;
         self.note_fault(&format!("the disk of h{host} hangs"));
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_hung = true;
@@ -220,7 +220,7 @@ impl World {
         let is_left = |host| self.source.is(host, |machine| machine.power != Power::Gone);
         let survivor = choice
             .among(self.source.members().into_iter().filter(|host| is_left(*host)), |host| host.get())?;
-        (1 < self.source.members().len()).then_some(())?;
+        (self.source.members().len() > 1).then_some(())?;
         for host in Vec::from_iter(self.source.machines.keys().copied().filter(|host| *host != survivor)) {
             self.set_power(Side::Source, host, Power::Gone);
         }

@@ -21,7 +21,7 @@ impl World {
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
         let former =
             self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
-        (3 <= self.source.members().len() && self.source.machines.len() < MOST_MACHINES).then_some(())?;
+        (self.source.members().len() >= 3 && self.source.machines.len() < MOST_MACHINES).then_some(())?;
         // Servers that were started there alone return to the cluster only by a manual adoption.
         self.source.site.engines.get(&former).filter(|engine| engine.borrowed.is_empty())?;
         self.set_power(Side::Source, former, Power::Off);

@@ -181,7 +181,7 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
 pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
-    let is_shared = 700 <= seed % 1_000;
+    let is_shared = seed % 1_000 >= 700;
     let is_misled = (340..600).contains(&(seed % 1_000));
     let group = seed % 1_000;
     let tables = [

@@ -132,7 +132,7 @@ fn carried(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Result<Vec<
     let held = inspect::singles(netlink, from, set)?;
     Ok(held
         .into_iter()
-        .filter(|(_, left)| left.is_none_or(|left| SHORTEST <= left))
+        .filter(|(_, left)| left.is_none_or(|left| left >= SHORTEST))
         .map(|(single, timeout)| Element { range: single.into(), timeout })
         .collect())
 }

@@ -60,7 +60,7 @@ impl Source {
     pub(super) fn new(due: &Due, first: u64) -> Self {
         let kind = match (due.step.is_attack(), due.id % 10) {
             (false, _) => Kind::WrongPassword,
-            (true, _) if NINES <= due.id => Kind::Nine,
+            (true, _) if due.id >= NINES => Kind::Nine,
             (true, 0..=3) => Kind::Brute,
             (true, 4..=6) => Kind::Enumeration,
             (true, 7 | 8) => Kind::Options,

@@ -201,7 +201,7 @@ impl State {
         if self.listens_on(DEFAULT_SIP_PORT) {
             return Vec::new();
         }
-        let sockets = self.sockets.iter().filter(|socket| socket.is_udp && FIRST_PORT_TO_TRY <= socket.port);
+        let sockets = self.sockets.iter().filter(|socket| socket.is_udp && socket.port >= FIRST_PORT_TO_TRY);
         BTreeSet::from_iter(sockets.map(|socket| socket.port)).into_iter().take(MAX_PORTS_TO_TRY).collect()
     }
 }

@@ -195,7 +195,7 @@ impl Files {
             open_folders.pop();
         }
         let parent = open_folders.last();
-        if 1 < names && !entry.starts_with(b"d ") {
+        if names > 1 && !entry.starts_with(b"d ") {
             self.hard_links.entry((device, inode)).or_default().push(path.get(1..)?.to_vec());
         }
         if entry.starts_with(b"f ") {
@@ -224,7 +224,7 @@ impl Files {
         let inside = |id| if id < IDS { id } else { NOBODY };
         for (path, listed) in &mut self.listing.files {
             let (user, group) = listed.owner;
-            if IDS <= user.max(group) {
+            if user.max(group) >= IDS {
                 listed.owner = (inside(user), inside(group));
                 listed.mode &= !if listed.kind == 'd' { SET_USER_ID } else { SET_USER_ID | SET_GROUP_ID };
                 self.foreign.push(full_path(path));
@@ -291,7 +291,7 @@ impl Files {
         pass.sent.extend([b"etc".to_vec(), b"etc/palisade".to_vec()]);
         pass.sent.retain(|path| self.listing.files.contains_key(path));
         let counted = pass.removed.iter().map(|path| (full_path(path), machines_files_at(&copy, path)));
-        let removals = counted.filter(|(_, count)| 0 < *count).collect();
+        let removals = counted.filter(|(_, count)| *count > 0).collect();
         Changes { pass, removals, lost_mounts }
     }
 }

@@ -140,7 +140,7 @@ impl Guard {
     fn order(&self, order: &'static str, state: &str, max_silence: Duration) -> String {
         let began = Instant::now();
         _ = self.commands.send(order);
-        self.await_end_of(state, max_silence, &|| ORDER_TIME < began.elapsed())
+        self.await_end_of(state, max_silence, &|| began.elapsed() > ORDER_TIME)
     }
 
     pub(super) fn await_stop(&self, is_given_up: &dyn Fn() -> bool) -> Result<(), String> {

@@ -171,7 +171,7 @@ impl OldMachine {
             output.read_exact(&mut [0])?;
             let began = Instant::now();
             let bytes = io::copy(&mut output.take(SAMPLE_BYTES), &mut io::sink())?;
-            if 0 < bytes { rate = Some(bytes as f64 / began.elapsed().as_secs_f64()); }
+            if bytes > 0 { rate = Some(bytes as f64 / began.elapsed().as_secs_f64()); }
             Ok(())
         };
         let script = format!("timeout 1 head -c {SAMPLE_BYTES} /dev/zero");

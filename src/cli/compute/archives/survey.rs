@@ -216,7 +216,7 @@ impl Survey {
         parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
         let part_line = |part: &&Part| format!("  {}: {}", part.folder, amount(part.files, part.bytes));
         lines.extend(parts.iter().take(MAX_PARTS).map(part_line));
-        if MAX_PARTS < parts.len() { lines.push(format!("  and {} smaller ones", parts.len() - MAX_PARTS)); }
+        if parts.len() > MAX_PARTS { lines.push(format!("  and {} smaller ones", parts.len() - MAX_PARTS)); }
         lines.push("will not come:".to_owned());
         lines.push(format!("  {}: they are the kernel's", KERNEL_FOLDERS.join(", ")));
         let mut by_reason = BTreeMap::<_, Vec<_>>::new();
@@ -257,7 +257,7 @@ pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
     places.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
     let total = places.iter().map(|(count, _)| count).sum();
     let names = Vec::from_iter(places.into_iter().map(|(_, words)| words));
-    (0 < total).then(|| format!("{} ({})", counted(total, "file", "files"), some_of(&names)))
+    (total > 0).then(|| format!("{} ({})", counted(total, "file", "files"), some_of(&names)))
 }
 
 /// The first few of a list, and how many follow.

@@ -236,7 +236,7 @@ impl Switch<'_> {
     fn await_silence(&self) -> Result<(), Failure> {
         let began = Instant::now();
         while self.source.old.look().is_some() {
-            if MAX_MACHINE_TIME < began.elapsed() {
+            if began.elapsed() > MAX_MACHINE_TIME {
                 return Err(
                     anyhow!("{} still answers a minute after it was told to switch off", self.old()).into()
                 );

@@ -68,14 +68,14 @@ impl Trial {
         let (missing, limit) = match (finding, self.boot_limit) {
             (Finding::Reached, _) => return Some(Ok(())),
             (Finding::NoGateway, _) if !self.needs_gateway => return Some(Ok(())),
-            (Finding::Silent | Finding::Nearby, None) if STEADY_RUN <= lasted => return Some(Ok(())),
+            (Finding::Silent | Finding::Nearby, None) if lasted >= STEADY_RUN => return Some(Ok(())),
             (Finding::Absent, _) if !self.has_booted => ("has not started", START_LIMIT),
             (Finding::Absent | Finding::Down, _) => ("does not keep running on the network", MAX_TIME_OFF_NETWORK),
             (Finding::NoGateway, _) => ("does not reach its gateway", MAX_TIME_OFF_NETWORK),
             (Finding::Nearby, _) => ("answers no SIP from outside its subnet, and no phone", PHONE_WAIT),
             (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };
-        (limit <= lasted || LIMIT <= waited).then_some(Err(missing))
+        (limit <= lasted || waited >= LIMIT).then_some(Err(missing))
     }
 }
 

@@ -46,7 +46,7 @@ const STREAM_TABLE: Table<AudioStream, 9> = Table {
 const LEG_TABLE: Table<CallLeg, 6> = Table {
     headings: ["LEG", "ADDRESS", "OUTCOME", "SECONDS", "AUDIO FROM IT", "AUDIO TO IT"],
     row: |leg| {
-        let status = leg.status.filter(|status| 300 <= *status).map(|status| format!(" {status}"));
+        let status = leg.status.filter(|status| *status >= 300).map(|status| format!(" {status}"));
         let audio = |is_inbound| {
             let stretches = leg.timeline.iter().filter(|stretch| stretch.inbound == is_inbound);
             let told = Vec::from_iter(

@@ -104,7 +104,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     let started = chosen.start("takeover", &form)?;
     let name = plain(&chosen.site.name);
     let mut runs_any = false;
-    if 0 < started.allowed {
+    if started.allowed > 0 {
         let entries = counted(started.allowed as u64, "entry", "entries");
         println!("the allowlist has got {entries} of {name} for 30 days");
     }

@@ -20,7 +20,7 @@ const MAX_FILES: usize = 8_192;
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let files = adaptation.files;
     let version = files.read("sbin/init").and_then(|program| systemd::version_of(&program));
-    if version.is_none_or(|version| FIRST_NEWER_SYSTEMD <= version) {
+    if version.is_none_or(|version| version >= FIRST_NEWER_SYSTEMD) {
         return Ok(());
     }
     let is_service = |name: &str| name.trim_end_matches(".d").ends_with(".service");

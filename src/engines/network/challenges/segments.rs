@@ -105,11 +105,11 @@ impl Answers {
         if tcp.rst() || tcp.syn() == tcp.ack() {
             return None;
         } else if tcp.syn() {
-            if MAX_SYNS <= self.syns.len() {
+            if self.syns.len() >= MAX_SYNS {
                 self.syns.clear();
             }
             let seen_at = *self.syns.entry(flow ^ u64::from(tcp.sequence_number())).or_insert(now);
-            return (REPEATED_AFTER <= now.saturating_sub(seen_at)).then_some(Reply::Accept(first));
+            return (now.saturating_sub(seen_at) >= REPEATED_AFTER).then_some(Reply::Accept(first));
         }
         let asked = tcp.payload().strip_prefix(PATH.as_bytes()).unwrap_or_default();
         let is_asked = |(token, _): (&str, &str)| {

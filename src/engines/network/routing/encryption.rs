@@ -152,7 +152,7 @@ impl Encryptor {
             if is_asked && states.iter().any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing) {
                 let since = unanswered_before.get(&peer.host).copied().unwrap_or_else(Instant::now);
                 self.unanswered_since.insert(peer.host, since);
-                has_failed = KEY_SLOT_TIMEOUT <= since.elapsed();
+                has_failed = since.elapsed() >= KEY_SLOT_TIMEOUT;
             }
             let chosen = choose_key_slot(present, has_failed, &states, peer.key_slot.is_some());
             key_slots.extend(chosen.map(|key_slot| (peer.host, key_slot)));
@@ -186,7 +186,7 @@ impl Record {
             return vec![first - 1, first];
         };
         let next = newest.saturating_add(1);
-        let is_old = ROTATION_INTERVAL.as_secs() <= now.abs_diff(self.made_at);
+        let is_old = now.abs_diff(self.made_at) >= ROTATION_INTERVAL.as_secs();
         let of_peers = wanted.peers.iter().filter_map(|peer| peer.key_slot);
         let used = BTreeSet::from_iter(self.key_slots.values().copied().chain(of_peers));
         let is_due = (is_old || newest < wanted.generation) && !used.contains(&KeySlot::of(next));

@@ -188,7 +188,7 @@ impl<'a> ServerCheck<'a> {
             self.note(answer);
         }
         if matches!(self.nearby, Nearby::Untried)
-            && (self.outside.is_none() || NEARBY_AFTER <= self.began.elapsed())
+            && (self.outside.is_none() || self.began.elapsed() >= NEARBY_AFTER)
         {
             self.nearby = self.open(self.target.nearby.as_ref(), "b").map_or(Nearby::Closed, Nearby::Open);
         }
@@ -211,7 +211,7 @@ impl<'a> ServerCheck<'a> {
                 None => {}
             },
             Nearby::Settled(at) => {
-                if OUTSIDE_GRACE <= at.elapsed() || ANSWER_TIMEOUT <= self.began.elapsed() {
+                if at.elapsed() >= OUTSIDE_GRACE || self.began.elapsed() >= ANSWER_TIMEOUT {
                     self.outside = None;
                 }
             }
@@ -306,10 +306,10 @@ impl<'a> Exchange<'a> {
             self.retransmissions += 1;
             self.send_again();
         }
-        if self.udp.is_none() || TCP_AFTER <= waited {
+        if self.udp.is_none() || waited >= TCP_AFTER {
             self.try_tcp()?;
         }
-        Ok((self.awaited().count() == 0 || ANSWER_TIMEOUT <= waited).then_some(HealthCheckResult::Silent))
+        Ok((self.awaited().count() == 0 || waited >= ANSWER_TIMEOUT).then_some(HealthCheckResult::Silent))
     }
 
     fn is_answered_over_udp(&mut self) -> bool {

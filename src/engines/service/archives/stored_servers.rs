@@ -37,7 +37,7 @@ impl Service {
             context.check()?;
             let stored_server = self.stored_server(store.as_ref(), server)?;
             count += stored_server.copies.len();
-            if MAX_COPIES < count {
+            if count > MAX_COPIES {
                 return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
             }
             if !stored_server.copies.is_empty() {

@@ -190,7 +190,7 @@ impl Link {
 
     fn is_paused(&self, process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
         let mut paused_at = held(&self.paused_at);
-        paused_at.take_if(|at| PAUSE_WITHOUT_GATEWAY <= at.elapsed() || !misses_gateway(process, nic));
+        paused_at.take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !misses_gateway(process, nic));
         paused_at.is_some()
     }
 
@@ -199,12 +199,12 @@ impl Link {
     }
 
     fn is_retry_due(&self) -> bool {
-        matches!(self.made.get(), Some(Err(_))) && RETRY_DELAY <= self.began.elapsed()
+        matches!(self.made.get(), Some(Err(_))) && self.began.elapsed() >= RETRY_DELAY
     }
 
     fn is_comparison_due(&self) -> bool {
         let mut compared_at = held(&self.compared_at);
-        let is_due = compared_at.is_none_or(|at| COMPARISON_INTERVAL <= at.elapsed());
+        let is_due = compared_at.is_none_or(|at| at.elapsed() >= COMPARISON_INTERVAL);
         if is_due {
             *compared_at = Some(Instant::now());
         }

@@ -52,7 +52,7 @@ mod tests {
         let mut count = 0;
         let mut left = addresses;
         let mut now = Duration::ZERO;
-        while 0 < left {
+        while left > 0 {
             if pace.allows(now, 0, hosts, count < addresses) {
                 let has_succeeded = fault <= now.as_secs();
                 pace.start(now);

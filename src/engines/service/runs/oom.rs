@@ -72,7 +72,7 @@ impl OomKills {
             self.kills.extend(victim.map(|victim| (since_boot(), victim)));
             self.kills.drain(..self.kills.len().saturating_sub(MAX_KILLS));
         }
-        while MAX_CONTAINERS < self.last.len() {
+        while self.last.len() > MAX_CONTAINERS {
             let oldest = self.last.values().map(|(at, _)| *at).min();
             self.last.retain(|_, (at, _)| Some(*at) != oldest);
         }

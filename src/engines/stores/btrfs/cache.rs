@@ -42,7 +42,7 @@ pub(super) fn with_advisor<T>(folder: &File, prefix: &str, transfer: impl FnOnce
     thread::scope(|scope| {
         // If the thread cannot start, the transfer still works, only without the cache advice.
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| MIN_FILE_BYTES <= *bytes);
+            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| *bytes >= MIN_FILE_BYTES);
             for (path, (_, end)) in large {
                 // An error is ignored, since the stream may have renamed the file by now.
                 let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
@@ -57,7 +57,7 @@ impl Advisor {
         let passed = self.batch.entry(path.to_vec()).or_default();
         *passed = (passed.0 + bytes, offset.saturating_add(bytes as u64));
         self.bytes += bytes;
-        if BATCH_BYTES <= self.bytes || BATCH_FILES <= self.batch.len() {
+        if self.bytes >= BATCH_BYTES || self.batch.len() >= BATCH_FILES {
             self.bytes = 0;
             let _ = self.batches.try_send(std::mem::take(&mut self.batch));
         }

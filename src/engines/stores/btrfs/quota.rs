@@ -78,7 +78,7 @@ impl Quotas {
     pub(super) fn referenced_by(&self, snapshot: &Path) -> Option<u64> {
         let sysfs = self.sysfs().ok().filter(|sysfs| !sysfs.is_inconsistent())?;
         let bytes = sysfs.qgroup(subvolumes::describe(snapshot).ok()?.id)?.used_bytes;
-        (0 < bytes && self.is_rescanning() == Ok(false)).then_some(bytes)
+        (bytes > 0 && self.is_rescanning() == Ok(false)).then_some(bytes)
     }
 
     /// The quotas of these volumes. Quotas are switched on at the first call, so that a pool that

@@ -214,7 +214,7 @@ fn rewrite_attribute(
         }
         (_, CLONE_PATH) => {
             let mut parts = value.split(|byte| matches!(byte, b'/' | 0));
-            if MAX_PATH < value.len() || parts.any(|part| matches!(part, b"" | b"..")) {
+            if value.len() > MAX_PATH || parts.any(|part| matches!(part, b"" | b"..")) {
                 return Err(refuse("it copies from outside its snapshot"));
             }
         }
@@ -250,7 +250,7 @@ fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
     input.read_exact(&mut bytes)?;
     let [a, b, c, d, low, high, ..] = bytes;
     let length = u32::from_le_bytes([a, b, c, d]);
-    if MAX_COMMAND < length {
+    if length > MAX_COMMAND {
         return Err(refuse("a command is too long"));
     }
     Ok(Head { bytes, length, number: u16::from_le_bytes([low, high]) })
@@ -259,7 +259,7 @@ fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
 fn read_attributes(input: &mut dyn BufRead, head: &Head) -> io::Result<Attributes> {
     let mut body = input.take(head.length.into());
     let mut attributes = Vec::new();
-    while 0 < body.limit() {
+    while body.limit() > 0 {
         let mut start = [0; 4];
         body.read_exact(&mut start)?;
         let [a, b, c, d] = start;
@@ -284,7 +284,7 @@ fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
 }
 
 fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::Result<()> {
-    while 0 < length {
+    while length > 0 {
         let ready = input.fill_buf()?;
         let chunk = ready.get(..length).unwrap_or(ready);
         if chunk.is_empty() {

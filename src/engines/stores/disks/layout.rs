@@ -52,7 +52,7 @@ impl Layout {
             disk.errors =
                 count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + checksum_errors.unwrap_or(&0);
         }
-        let is_mirror = is_of_setup && 1 < devices.len();
+        let is_mirror = is_of_setup && devices.len() > 1;
         Self { devices, groups: df.lines().filter_map(group).collect(), is_mirror }
     }
 
@@ -106,7 +106,7 @@ fn device(paragraph: &str) -> Option<Device> {
     let field =
         |label| paragraph.lines().find_map(|line| line.trim().strip_prefix(label)?.trim().parse().ok());
     let bytes = field("Device size:").unwrap_or(0);
-    let name = (name.starts_with('/') && !name.ends_with("MISSING") && 0 < bytes).then(|| name.to_owned());
+    let name = (name.starts_with('/') && !name.ends_with("MISSING") && bytes > 0).then(|| name.to_owned());
     let disk = Disk { id: id.trim().to_owned(), name, errors: 0 };
     Some(Device { disk, bytes, unallocated_bytes: field("Unallocated:").unwrap_or(0) })
 }

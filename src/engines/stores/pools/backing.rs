@@ -266,7 +266,7 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
         part.starts_with(|first: char| first.is_ascii_alphanumeric())
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
     };
-    if MAX_LOCATION_BYTES < dataset.len() || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
+    if dataset.len() > MAX_LOCATION_BYTES || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
         return Err(invalid(FailureSentence::NotDataset.with(&[&format!("{dataset:?}")])));
     }
     Ok(())
@@ -276,7 +276,7 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
 /// can fill, replace or redirect it.
 pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     let path = Path::new(text);
-    if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !path.is_absolute() {
+    if text.len() > MAX_LOCATION_BYTES || text.contains(char::is_control) || !path.is_absolute() {
         return Some(FailureSentence::NotAbsolute.text());
     }
     if !fs::canonicalize(path).is_ok_and(|real| real == path) {

@@ -27,7 +27,7 @@ impl Pools {
         let record = record.ok_or_else(|| missing(format!("the pool {name} has just been removed")))?;
         let backing = self.backing(record);
         match (&record.backing, record.kind) {
-            (PoolSite::Loop(_), _) if MAX_LOOP_BYTES < bytes => {
+            (PoolSite::Loop(_), _) if bytes > MAX_LOOP_BYTES => {
                 Err(invalid(format!("a pool cannot have {bytes} bytes; give at most 64T")))
             }
             (PoolSite::Loop(_), StoreKind::Btrfs) => backing.grow_btrfs(bytes, context),

@@ -74,7 +74,7 @@ impl Disk {
         let extents = Vec::from_iter(rest.as_chunks().0.iter().map(extent));
         let edges = extents.iter().flat_map(|(range, _)| [range.start, range.end]).chain([*length]);
         let last = extents.iter().map(|(_, layer)| *layer).max().unwrap_or(0);
-        if map.len() != 8 + 24 * extents.len() || !edges.is_sorted() || MAX_LAYERS <= last {
+        if map.len() != 8 + 24 * extents.len() || !edges.is_sorted() || last >= MAX_LAYERS {
             return Err(damaged());
         }
         let layers = (0..=last).map(|number| Layer::open(folder.join(number.to_string())));
@@ -172,7 +172,7 @@ impl Disk {
         let layer_of =
             |old: Option<usize>, change| old.map(number_of).or((change == Some(true)).then_some(0));
         let all = extents::combine(&self.extents, changes, length, layer_of);
-        if extents::MAX_EXTENTS < all.len() {
+        if all.len() > extents::MAX_EXTENTS {
             return Err(io::Error::other("the disk has too many extents"));
         }
         let numbers = all.into_iter().flat_map(|(range, layer)| [range.start, range.end, layer]);

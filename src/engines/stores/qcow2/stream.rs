@@ -179,7 +179,7 @@ impl Arriving {
         let count = block.len() as u64;
         if let Some((_, changes)) = &mut self.layered {
             if changes.last().is_some_and(|(last, _)| offset < last.end)
-                || extents::MAX_EXTENTS <= changes.len()
+                || changes.len() >= extents::MAX_EXTENTS
             {
                 return Err(refuse("its records are out of order, or too many"));
             }

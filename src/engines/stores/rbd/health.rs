@@ -78,7 +78,7 @@ impl SharedPool {
                 _ => ProblemCode::TargetUnreachable,
             });
             health.probe = (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS;
-            health.capacity.is_none_or(|(at, _)| CAPACITY_INTERVAL < at.elapsed())
+            health.capacity.is_none_or(|(at, _)| at.elapsed() > CAPACITY_INTERVAL)
         };
         if is_capacity_due && fault != Some(PoolFault::CephStalled) {
             let capacity = self.measure();
@@ -98,7 +98,7 @@ impl SharedPool {
                 before.get(&name).filter(|entry| entry.0 == completed).map_or_else(Instant::now, |entry| entry.1);
             is_busy.then_some((name, (completed, since)))
         }));
-        let is_stuck = waiting.values().any(|(_, since)| STALL < since.elapsed());
+        let is_stuck = waiting.values().any(|(_, since)| since.elapsed() > STALL);
         held(&self.health).waiting = waiting;
         is_stuck
     }
@@ -130,7 +130,7 @@ impl SharedPool {
         let [used, free, quota] =
             ["stored", "max_avail", "quota_bytes"].map(|name| row.get("stats")?.get(name)?.as_u64());
         let total_bytes =
-            used?.saturating_add(free?).min(quota.filter(|bytes| 0 < *bytes).unwrap_or(u64::MAX));
+            used?.saturating_add(free?).min(quota.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
         if total_bytes == 0 {
         return None;
         }
@@ -196,7 +196,7 @@ impl SharedPool {
 /// whether any request is in flight.
 fn requests_in(stat: &str) -> Option<(u64, bool)> {
     let number_of = |index| stat.split_whitespace().nth(index)?.parse::<u64>().ok();
-    Some(([0, 4, 11, 15].into_iter().filter_map(number_of).sum(), 0 < number_of(8)?))
+    Some(([0, 4, 11, 15].into_iter().filter_map(number_of).sum(), number_of(8)? > 0))
 }
 
 #[cfg(test)]

@@ -149,7 +149,7 @@ impl ServerDatasets {
                     name: name.to_owned(),
                     line: line.to_owned(),
                     kind,
-                    is_held: 0 < number("userrefs"),
+                    is_held: number("userrefs") > 0,
                     guid: number("guid"),
                     referenced_bytes: number("referenced"),
                     created: number("createtxg"),

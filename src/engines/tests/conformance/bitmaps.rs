@@ -58,7 +58,7 @@ impl Pair {
             from_pool: POOL.to_owned(),
             to_host: HostId::new(2),
             to_pool: POOL.to_owned(),
-            expected_base: (1 < number).then(|| point(number - 1)),
+            expected_base: (number > 1).then(|| point(number - 1)),
             limit_mbps: None,
             is_return: false,
         };

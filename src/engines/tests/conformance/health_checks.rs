@@ -138,7 +138,7 @@ fn no_customer_pays_for_health_checks(host: &Host, nic: &NicConfig) {
     // The checks have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
     assert!(billed() - before < 3_000);
     host.run("busybox ping -c 1 -s 5000 10.9.0.1");
-    assert!(10_000 < billed() - before);
+    assert!(billed() - before > 10_000);
 }
 
 /// The source addresses must rotate, since fail2ban counts the requests of each address.

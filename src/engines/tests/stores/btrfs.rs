@@ -78,7 +78,7 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
                 4 * number
             ));
             from.snapshot(number);
-            let base = Some(number - 1).filter(|base| 0 < *base);
+            let base = Some(number - 1).filter(|base| *base > 0);
             let sent = from.ship(to, &shipment(number, base)).await.unwrap();
             assert_eq!((sent.base, sent.fallback), (base.map(point), None));
             assert!(base.is_none() || sent.rate.bytes < MIB as u64, "{:?}", sent.rate);

@@ -151,7 +151,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
                 .ship(&b, &shipment)
                 .await
                 .unwrap_or_else(|problem| panic!("{fault:?} at {place}: {problem}"));
-            resumed += u32::from(0 < transfer.resumed_from);
+            resumed += u32::from(transfer.resumed_from > 0);
             committed += u32::from(transfer.base == Some(shipment.point));
             b.assert_holds(attempts as u16, &data);
             if let Some((number, data)) = earlier.replace((attempts as u16, data)) {
@@ -200,7 +200,7 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
         host.start(&[]).await;
     }
     let resumed = a.ship(&b, &shipment(1, None)).await.unwrap();
-    assert!(MIB as u64 <= resumed.resumed_from && resumed.rate.bytes < 5 * MIB as u64 / 2, "{resumed:?}");
+    assert!(resumed.resumed_from >= MIB as u64 && resumed.rate.bytes < 5 * MIB as u64 / 2, "{resumed:?}");
     b.assert_holds(1, &data);
 
     // Smaller changes to a machine's disk get no spool.

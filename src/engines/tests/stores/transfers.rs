@@ -17,7 +17,7 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
     a.snapshot(1);
     let full = a.ship(&b, &shipment(1, None)).await.unwrap();
     assert_eq!((full.base, full.fallback, full.resumed_from), (None, None, 0));
-    assert!(3 * MIB as u64 <= full.rate.bytes);
+    assert!(full.rate.bytes >= 3 * MIB as u64);
     assert_eq!(a.ship(&b, &shipment(1, None)).await.unwrap().rate.bytes, 0);
 
     let second = a.change(MIB, &[noise(2, MIB / 8), vec![0; MIB / 8]].concat(), 2);

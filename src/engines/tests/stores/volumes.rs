@@ -27,7 +27,7 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let size = host.store.size(SERVER, &work).unwrap();
     assert!((MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()), "{size:?}");
     assert!(
-        MIB as u64 <= size.provisioned_bytes && size.exclusive_bytes == size.referenced_bytes,
+        size.provisioned_bytes >= MIB as u64 && size.exclusive_bytes == size.referenced_bytes,
         "{size:?}"
     );
 

@@ -34,7 +34,7 @@ fn run_tool(host: &Host, round: u16, earlier: &mut usize) {
     let last = format!("hourly-{}", round - 1);
     assert_eq!(named(host, &last).lines().count(), *earlier, "the snapshots {last}");
     sh(&format!("zfs snapshot -r {root}@hourly-{round}"));
-    if 0 < *earlier {
+    if *earlier > 0 {
         sh(&format!("zfs destroy -r {root}@{last}"));
     }
     *earlier = named(host, format!("hourly-{round}")).lines().count();
@@ -49,7 +49,7 @@ fn a_snapshot_tool_on_the_target_keeps_its_snapshots_and_no_dropped_point() {
         let mut snapshots = 0;
         for round in 1..=4 {
             data = a.change(0, &noise(round.into(), 2 * MIB), round);
-            let base = Some(round - 1).filter(|base| 0 < *base);
+            let base = Some(round - 1).filter(|base| *base > 0);
             assert_eq!(a.ship(&b, &shipment(round, base)).await.unwrap().base, base.map(point));
             b.drop_point(round - 1).await;
             run_tool(&b, round, &mut snapshots);

@@ -158,7 +158,7 @@ impl FeedDownloadTask {
                 Ok(Fetched::Unchanged) => return Ok(came.map(|(_, refreshed)| refreshed.clone())),
                 // APIBan answers "no new bans" with this status. The parser distinguishes that from
                 // an error.
-                Err(Reason::Declined { status: StatusCode::BAD_REQUEST, body, .. }) if 0 < download.count => {
+                Err(Reason::Declined { status: StatusCode::BAD_REQUEST, body, .. }) if download.count > 0 => {
                     (body, Version::default())
                 }
                 Err(Reason::Declined { status, retry_after, .. }) => {
@@ -180,11 +180,11 @@ impl FeedDownloadTask {
                 tried.came = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
             };
-            if MOST_PAGES <= download.count {
+            if download.count >= MOST_PAGES {
                 return Err(format!("it has more than {MOST_PAGES} pages"));
             }
             download.url = next;
-            if WITHIN < self.now().since(began) {
+            if self.now().since(began) > WITHIN {
                 break;
             }
         }

@@ -60,7 +60,7 @@ impl BackgroundTask for FeedTask {
         let Ok(Blocked { v4, v6 }) = blocked else {
             return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());
         };
-        if self.applied.is_some() || 0 < feeds {
+        if self.applied.is_some() || feeds > 0 {
             tracing::info!(feeds, v4, v6, "blocklist feeds applied");
         }
         self.applied = applied;
@@ -111,7 +111,7 @@ struct Blocked {
 fn apply(loaded: &[LoadedFeed], quorum: usize, firewall: &FirewallHandle) -> Blocked {
     let enforced = loaded.iter().filter(|feed| feed.mode == RuleMode::Enforce);
     let dropped = union(enforced.map(|feed| &*feed.named), quorum);
-    if 0 < dropped.left_out {
+    if dropped.left_out > 0 {
         let advice = "feeds list more addresses than the kernel's sets hold; use fewer feeds";
         tracing::warn!(left_out = dropped.left_out, advice);
     }

@@ -78,9 +78,9 @@ impl BackgroundTask for CapabilityReportTask {
             match self.engines.reconcile(|reconciler, _, _| reconciler.leases.last_outcome().cloned()) {
                 Some(Ok(())) => false,
                 Some(Err(problem)) if problem.code == ProblemCode::EnginesUnreachable && was_slow => {
-                    0 < self.misses
+                    self.misses > 0
                 }
-                Some(Err(_)) | None => MAX_FAILED_CAPABILITY_QUERIES <= self.misses,
+                Some(Err(_)) | None => self.misses >= MAX_FAILED_CAPABILITY_QUERIES,
             };
         if is_down && self.engines.host.views().compute.host(self.engines.local_host_id()).is_some() {
             let reported = self.engines.report_capabilities(None).await;

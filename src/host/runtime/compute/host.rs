@@ -217,7 +217,7 @@ impl EngineHost {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
-        if capabilities.is_some() && 0 < lease && !self.host.views().compute.has_leases(self.local_host_id()) {
+        if capabilities.is_some() && lease > 0 && !self.host.views().compute.has_leases(self.local_host_id()) {
             let since = since_boot();
             let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
             let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;

@@ -29,7 +29,7 @@ impl BlocksAtSystems {
     pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
         self.provisional.retain(|_, held| now < held.until);
         let spared: usize = self.provisional.values().map(|held| held.phones.len()).sum();
-        if MAX_PROVISIONAL <= self.provisional.len() || MAX_SPARED < spared + sparing.phones.len() {
+        if self.provisional.len() >= MAX_PROVISIONAL || spared + sparing.phones.len() > MAX_SPARED {
             return Vec::new();
         }
         let until = sparing.until.min(now.after(LONGEST_VERDICT));

@@ -26,7 +26,7 @@ impl PairBlocks {
         self.provisional.retain(|_, until| now < *until);
         let is_known =
             self.provisional.contains_key(&pair) || self.decided.get(&pair).is_some_and(|until| now < *until);
-        if is_known || MAX_PAIRS <= self.provisional.len() {
+        if is_known || self.provisional.len() >= MAX_PAIRS {
             return None;
         }
         self.provisional.insert(pair, now.after(lasts.min(LONGEST_VERDICT)));

@@ -63,7 +63,7 @@ impl ProvisionalBlocks {
     }
 
     fn block_address(&mut self, address: IpAddr, block: Provisional, now: Timestamp) -> bool {
-        if MAX_BLOCKS <= self.addresses.len() {
+        if self.addresses.len() >= MAX_BLOCKS {
             self.addresses.retain(|_, held| now < held.until);
         }
         let held = self.addresses.get(&address).filter(|held| now < held.until);
@@ -77,7 +77,7 @@ impl ProvisionalBlocks {
     }
 
     fn block_port(&mut self, address: IpAddr, port: u16, until: Timestamp, now: Timestamp) -> bool {
-        if MAX_BLOCKS <= self.ports.len() {
+        if self.ports.len() >= MAX_BLOCKS {
             self.ports.retain(|_, until| now < *until);
         }
         let is_known = self.ports.get(&(address, port)).is_some_and(|until| now < *until)

@@ -440,15 +440,15 @@ impl ServiceMonitor {
         let watched = self.servers.get_mut(&server.id)?;
         // A phone that connects too early is refused, and then waits for a minute or more.
         let answers = watched.watch.has_answered_lately(now.monotonic)
-            || (watched.check.is_none() && UNCHECKED_BOOT <= run);
+            || (watched.check.is_none() && run >= UNCHECKED_BOOT);
         let serves = answers && compute.unreachable(server).is_none();
         if serves && watched.waking.is_due(now.monotonic) {
             let requests =
                 watched.waking.requests(compute, server, &self.sensors.dead_connections(&addresses_of(server)));
             watched.waking.send(self.engines.clone(), server.profile.name.clone(), requests, now.monotonic);
         }
-        let is_over = (serves && count.missing() == 0) || PhonesBack::WAIT <= run;
-        let has_count = is_over && (compute.is_telephone_system(server) || 0 < count.phones);
+        let is_over = (serves && count.missing() == 0) || run >= PhonesBack::WAIT;
+        let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
         Some(Report::PhonesBack { task: has_count.then(|| compute.task_without_count(server, now.wall))??.id, phones: count })
     }
 

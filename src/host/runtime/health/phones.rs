@@ -88,13 +88,13 @@ impl<'a> Blocks<'a> {
             failing: sides.iter().map(|side| side.name().into()).collect(),
             phones: summary.phones,
             at_least_phones: Some(summary.known_phones)
-                .filter(|known| 0 < *known && summary.phones.is_none()),
+                .filter(|known| *known > 0 && summary.phones.is_none()),
             unreachable_phones: summary.unreachable,
             calls: summary.calls,
             addresses: summary.addresses,
             blocked_addresses: u32::try_from(blocked)
                 .ok()
-                .filter(|count| 0 < *count || summary.phones.is_some()),
+                .filter(|count| *count > 0 || summary.phones.is_some()),
             failed_percent: summary.failed_percent,
             trunks: summary.trunks.iter().map(trunk).collect(),
             longest_registration_seconds: summary.longest_registration,
@@ -110,14 +110,14 @@ impl<'a> Blocks<'a> {
         let open = if blocked == 0 { self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)) } else { None };
         let pairs = open.into_iter().flat_map(|open| {
             self.views.known_sources.pairs(self.now).filter(|pair| {
-                0 < pair.accounts
+                pair.accounts > 0
                     && system.contains(&pair.system)
                     && open.alert.since.since(pair.seen_at) < DAY
                     && !is_fraud_source(self.views, pair.source, system, self.now)
             })
         });
         let offices = Vec::from_iter(pairs.map(|pair| SocketAddr::new(pair.source, 0)));
-        if 0 < blocked + self.blocked(system, offices.iter().copied()) {
+        if blocked + self.blocked(system, offices.iter().copied()) > 0 {
             Outcome::Fails(())
         } else if summary.phones.is_some() || !summary.sources.is_empty() || !offices.is_empty() {
             Outcome::Works

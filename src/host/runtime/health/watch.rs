@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn a_server_is_starting_until_it_answers_and_silent_soon_after_it_stops() {
         use ServerCondition::{Running, Silent, Starting};
-        let frozen = conditions(200, |at| (30..50).contains(&at) || 100 <= at, false);
+        let frozen = conditions(200, |at| (30..50).contains(&at) || at >= 100, false);
         assert_eq!(frozen, [(0, Starting), (30, Running), (62, Silent), (102, Running)]);
         assert_eq!(conditions(200, |_| false, false), [(0, Starting), (120, Silent)]);
     }

@@ -106,7 +106,7 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
         let may_vote = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
         host.unknown_since.is_none()
             && may_vote
-            && host.status.as_ref().is_some_and(|status| OLDEST_LEVEL <= status.level)
+            && host.status.as_ref().is_some_and(|status| status.level >= OLDEST_LEVEL)
     };
     let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
     let found = Vec::from_iter(cluster.no_leader_alert());

@@ -45,10 +45,10 @@ pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Unde
             Undelivered::permanent(format!("{said}; check the webhook's form"))
         }
         (StatusCode::NOT_FOUND | StatusCode::GONE, _) => Undelivered {
-            retry_after: (ATTEMPTS_IN_ORDER <= attempt).then_some(GONE_PAUSE),
+            retry_after: (attempt >= ATTEMPTS_IN_ORDER).then_some(GONE_PAUSE),
             ..Undelivered::by_server(format!("{said}; check the webhook's URL"))
         },
-        (StatusCode::INTERNAL_SERVER_ERROR, _) if ATTEMPTS_IN_ORDER <= attempt => Undelivered::temporary(said),
+        (StatusCode::INTERNAL_SERVER_ERROR, _) if attempt >= ATTEMPTS_IN_ORDER => Undelivered::temporary(said),
         _ => Undelivered::by_server(said),
     }
 }

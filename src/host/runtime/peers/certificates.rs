@@ -126,7 +126,7 @@ impl CertificateTask {
         let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         // A certificate that is not valid yet was signed while the clock was ahead.
         let now = self.host.clocks.system();
-        let is_due = RENEW_AFTER <= now.since(made) || now < made || self.lacks_address(&tls);
+        let is_due = now.since(made) >= RENEW_AFTER || now < made || self.lacks_address(&tls);
         let newest = authority::newest(&self.host.state.trust.borrow());
         let is_of_another = newest.is_some() && self.host.state.certificates.borrow().signer != newest;
         if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
@@ -159,7 +159,7 @@ impl CertificateTask {
             console.set(&next.cert_pem, &next.key_pem).context("show the new certificate to browsers")?;
         }
         self.show(&next)?;
-        if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| RENEW_AFTER <= now.since(made)) {
+        if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| now.since(made) >= RENEW_AFTER) {
             tracing::info!("using a stopgap until a leader signs");
             return Ok(POLL_INTERVAL_SHORT);
         }

@@ -124,7 +124,7 @@ impl EnrolmentService {
 
     fn note_source(&self, request: &JoinRequest) {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        if MAX_SOURCES <= sources.len() {
+        if sources.len() >= MAX_SOURCES {
             sources.pop_front();
         }
         sources.push_back((request.token, request.source));
@@ -191,7 +191,7 @@ impl EnrolmentService {
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
         let trusted = authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
-        if 1 < trusted.len() {
+        if trusted.len() > 1 {
             let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
             return Err(refused(advice));
         }

@@ -33,7 +33,7 @@ impl Rates {
             _ => reading.minute,
         };
         self.0 = first.filter(|first| first.minute == reading.minute).or(Some(reading));
-        let first = first.filter(|first| SHORTEST_SPAN <= span(first));
+        let first = first.filter(|first| span(first) >= SHORTEST_SPAN);
         // How much a counter grows in `micros` microseconds.
         let growth = |counter: fn(&Counters) -> Option<u64>, micros: u128| {
             let first = first.as_ref()?;

@@ -60,7 +60,7 @@ impl BackgroundTask for SamplerTask {
             self.last = (Some(minute), machine);
         }
         let is_due =
-            |server: &Sampled| is_new_minute || (0 < server.early.0 && server.early.1 <= now.monotonic);
+            |server: &Sampled| is_new_minute || (server.early.0 > 0 && server.early.1 <= now.monotonic);
         let due = Vec::from_iter(self.servers.iter().filter(|(_, server)| is_due(server)).map(|(id, _)| *id));
         if is_new_minute || !due.is_empty() {
             let samples = self.sample(due).await;
@@ -168,7 +168,7 @@ impl SamplerTask {
     fn time_to_next_sample(&self) -> Duration {
         let now = self.shared.host.clocks.now();
         let began = Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
-        let early = self.servers.values().filter(|server| 0 < server.early.0);
+        let early = self.servers.values().filter(|server| server.early.0 > 0);
         let early = early.map(|server| server.early.1.saturating_sub(now.monotonic));
         early.fold(began.after(MINUTE).since(now.wall).min(MINUTE), Duration::min)
     }

@@ -104,7 +104,7 @@ pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
 }
 
 fn note(seen: &mut Seen, number: u32, source: SocketAddr) {
-    if MAX_SYSTEMS <= seen.len() && !seen.contains_key(&number) {
+    if seen.len() >= MAX_SYSTEMS && !seen.contains_key(&number) {
         return;
     }
     let sources = seen.entry(number).or_default();

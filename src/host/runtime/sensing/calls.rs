@@ -206,7 +206,7 @@ impl CallRecords {
                 .add(&folder, &pending_records, now)
                 .inspect_err(|_| skipped = skipped.saturating_add(records as u64));
             let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
-            outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
+            outcome = written.and(noted).and(outcome).map(|has_written| has_written || records > 0);
         }
         for folder in left.iter() { store.seal(folder); }
         for (system, settings) in behind {

@@ -48,7 +48,7 @@ impl CoverageHints {
         self.held.retain(|coverage_hint, held| is_recent(*coverage_hint, *held, now));
         for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
             self.held.entry(*coverage_hint).or_insert(Held { first: now, last: now }).last = now;
-            if MAX_COVERAGE_HINTS < self.held.len()
+            if self.held.len() > MAX_COVERAGE_HINTS
                 && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, held)| held.last)
             {
                 self.held.remove(&oldest);
@@ -85,7 +85,7 @@ impl CoverageHints {
 
     /// Counts reports that were accepted.
     pub(crate) const fn count_reports(&mut self, new: u64, now: Timestamp) {
-        if 0 < new {
+        if new > 0 {
             self.reports = self.reports.saturating_add(new);
             self.last_report = Some(now);
         }
@@ -170,7 +170,7 @@ impl CoverageHints {
 
 /// The warning about reports that never came or have stopped. `running` is the host's uptime.
 pub(crate) fn silence_warning(reports: &ReportsStatus, running: Duration, now: Timestamp) -> Option<String> {
-    let is_silent = reports.last_at.map_or(FIRST_REPORT_TAKES <= running, |last| LASTS <= now.since(last));
+    let is_silent = reports.last_at.map_or(running >= FIRST_REPORT_TAKES, |last| now.since(last) >= LASTS);
     is_silent.then(|| no_report(reports.listen, reports.last_at))
 }
 

@@ -110,7 +110,7 @@ fn keep_saving(state: &Weak<ServiceState>) {
         let Some(state) = state.upgrade() else { return };
         let bytes = lock(&state.file).as_ref().map_or(0, |file| file.bytes);
         polls += 1;
-        if MAX_POLLS <= polls || (bytes <= polls * BYTES_PER_POLL && state.tracker().has_changed()) {
+        if polls >= MAX_POLLS || (bytes <= polls * BYTES_PER_POLL && state.tracker().has_changed()) {
             polls = 0;
             state.save();
         }

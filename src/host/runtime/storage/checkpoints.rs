@@ -137,7 +137,7 @@ impl CheckpointWorker {
             // recognised by that.
             let upto = self.applied().min(self.durable.get());
             let must_erase = (self.saved.next()..=upto).contains(&*self.host.state.erased.borrow());
-            let many = ENTRIES <= upto.get().saturating_sub(self.saved.get());
+            let many = upto.get().saturating_sub(self.saved.get()) >= ENTRIES;
             let started = Instant::now();
             let is_due = (many && rested <= started) || next <= started;
             if upto <= self.saved || !(is_due || must_erase) {

@@ -142,7 +142,7 @@ fn read<D: Disk>(
         }
         seen.open_bytes = seen.open_bytes.saturating_add(entry.data.len() as u64);
         bytes += entry.data.len();
-        if BLOCK_BYTES <= bytes {
+        if bytes >= BLOCK_BYTES {
             give(std::mem::take(&mut block));
             bytes = 0;
         }

@@ -142,7 +142,7 @@ impl HistoryCache {
         }
         if let Some((_, asked)) = cache.wanted.iter_mut().find(|(wanted, _)| *wanted == at) {
             *asked = now;
-        } else if WANTED <= cache.wanted.len() {
+        } else if cache.wanted.len() >= WANTED {
             return Some(Err(PastError::Busy));
         } else {
             cache.wanted.push_back((at, now));
@@ -248,7 +248,7 @@ impl Cache {
     }
 
     fn make_room(&mut self) {
-        while KEPT <= self.kept.len() {
+        while self.kept.len() >= KEPT {
             self.kept.pop_front();
         }
     }

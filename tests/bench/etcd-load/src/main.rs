@@ -160,7 +160,7 @@ fn message(client: usize, turn: usize, puts: usize) -> Bytes {
 fn field(out: &mut BytesMut, number: u8, bytes: &[u8]) {
     out.put_u8(number << 3 | 2);
     let mut length = bytes.len();
-    while 0x80 <= length {
+    while length >= 0x80 {
         out.put_u8((length & 0x7f) as u8 | 0x80);
         length >>= 7;
     }

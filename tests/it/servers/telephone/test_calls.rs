@@ -68,7 +68,7 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
     );
     let shown = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
     let call: Value = serde_json::from_str(&shown).unwrap();
-    assert!(90 <= call["packets_echoed"].as_u64().unwrap() && call["mos"].is_f64(), "{call}");
+    assert!(call["packets_echoed"].as_u64().unwrap() >= 90 && call["mos"].is_f64(), "{call}");
     assert_eq!(json!([lab.rows("server phones pbx"), lab.rows("server calls pbx")]), json!([[], []]));
 }
 

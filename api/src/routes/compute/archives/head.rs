@@ -49,8 +49,8 @@ impl Head {
     /// Whether more bytes cannot belong to the manifest.
     pub(super) fn is_complete(&self) -> bool {
         self.filled == UNPACKED_BYTES
-            || MAX_PACKED_BYTES <= self.packed.len()
-            || (HEADER_BYTES <= self.packed.len() && !self.is_zstd())
+            || self.packed.len() >= MAX_PACKED_BYTES
+            || (self.packed.len() >= HEADER_BYTES && !self.is_zstd())
     }
 
     /// Whether the file starts with a zstd frame, or with a skippable one as `pzstd` writes it.
@@ -90,7 +90,7 @@ impl Head {
         };
         let unreadable = |error| no_export(&format!("its {} cannot be read ({error})", Manifest::FILE));
         let Versioned { format } = serde_json::from_slice(&json).map_err(unreadable)?;
-        if Manifest::FORMAT < format {
+        if format > Manifest::FORMAT {
             return Err(format!(
                 "this export has the format {format}, and this version reads up to {}; upgrade Palisade first",
                 Manifest::FORMAT

@@ -201,7 +201,7 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
                 return (allowed, Some(error.detail().to_owned()));
             }
             // One refused entry must not keep the others out.
-            Err(_) if 1 < networks.len() => waiting.extend(networks.chunks(1)),
+            Err(_) if networks.len() > 1 => waiting.extend(networks.chunks(1)),
             Err(error) => problem = Some(error.detail().to_owned()),
         }
     }

@@ -133,7 +133,7 @@ impl Rules<'_> {
         if !is_fit {
             return Err(Refused::invalid("name", &schedule.name, "cannot follow the defaults"));
         }
-        if MAX_SCHEDULES <= self.compute.plans().filter(|plan| plan.follows_defaults).count() {
+        if self.compute.plans().filter(|plan| plan.follows_defaults).count() >= MAX_SCHEDULES {
             return Err(Refused::Full("jobs", MAX_SCHEDULES));
         }
         let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };

@@ -48,7 +48,7 @@ impl Rules<'_> {
     /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
     pub(in crate::decide::compute) fn copy_now(&self, id: ServerId, is_backup: bool) -> Decided {
         let plans = self.schedules_that_copy(id, is_backup)?;
-        if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
+        if plans.iter().any(|plan| plan.open_runs().count() >= MAX_OPEN_RUNS) {
             let name = &self.server(id, Privilege::ReplicationEdit)?.profile.name;
             return Err(Refused::conflict("run_at_work", format!("{name} is being copied; wait for that")));
         }

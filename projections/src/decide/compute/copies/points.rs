@@ -75,7 +75,7 @@ impl Compute {
             // The source's quota needs the size of the oldest point only.
             SnapshotPurpose::FromSite(_) => self.points_from_site(point.server).next() == Some(point),
             SnapshotPurpose::Replica(schedule) => {
-                self.plan(schedule).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
+                self.plan(schedule).is_some_and(|plan| plan.schedule.cycle_minutes >= SHORTEST_MEASURED_CYCLE)
             }
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged

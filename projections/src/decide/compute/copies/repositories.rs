@@ -125,7 +125,7 @@ impl Compute {
         let [from, until] = [TIDYING_MINUTES.start, TIDYING_MINUTES.end]
             .map(|minute| calendar.minute_of(calendar.day_of(now), minute));
         state.tidied_at.is_none_or(|last| {
-            (last < from && (from..until).contains(&now)) || MAX_TIME_UNTIDIED <= now.since(last)
+            (last < from && (from..until).contains(&now)) || now.since(last) >= MAX_TIME_UNTIDIED
         })
     }
 

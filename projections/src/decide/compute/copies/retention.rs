@@ -72,7 +72,7 @@ fn indices_to_keep_of_deleted(
     for (days, period) in spans {
         horizon = horizon.saturating_add(DAY.saturating_mul(days));
         let mut covered = BTreeSet::new();
-        let new = younger_than(horizon).filter(|(_, at)| 0 < days && covered.insert(period(**at)));
+        let new = younger_than(horizon).filter(|(_, at)| days > 0 && covered.insert(period(**at)));
         kept.extend(new.map(|(place, _)| place));
     }
     if horizon.is_zero() {
@@ -252,7 +252,7 @@ mod tests {
             times = only(&times, &indices_to_keep_of_deleted(&times, BY_TIME, Calendar::UTC, DAY * day));
             counts.push(times.len());
         }
-        assert!(28 <= counts[0] && counts[100] <= 6 && counts[258] == 0, "{counts:?}");
+        assert!(counts[0] >= 28 && counts[100] <= 6 && counts[258] == 0, "{counts:?}");
     }
 
     #[test]

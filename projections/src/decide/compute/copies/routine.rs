@@ -115,7 +115,7 @@ impl Compute {
                 .filter(|host| *host != base.place.host);
             let needs_all = better.is_some_and(|host| !self.needs_only_changes(server, host));
             new_targets += usize::from(needs_all);
-            is_sound && (better.is_none() || (needs_all && MAX_NEW_TARGETS < new_targets))
+            is_sound && (better.is_none() || (needs_all && new_targets > MAX_NEW_TARGETS))
         };
         servers.iter().filter(is_routine).map(|(_, server)| server.id).collect()
     }

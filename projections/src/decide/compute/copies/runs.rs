@@ -98,7 +98,7 @@ impl Compute {
     /// empty.
     fn is_still_running(&self, plan: &ScheduleState) -> bool {
         let open = plan.open_runs().count();
-        MAX_OPEN_RUNS <= open || (0 < open && self.servers_for_run(plan).next().is_none())
+        open >= MAX_OPEN_RUNS || (open > 0 && self.servers_for_run(plan).next().is_none())
     }
 
     /// Whether a server has a move that may wait a long time for a moment without a call. Runs skip
@@ -123,8 +123,8 @@ impl ScheduleState {
     /// Whether the schedule was advanced by a clock that ran ahead, so that it would skip slots
     /// that are still to come.
     pub(super) fn is_ahead_of_clock(&self, clock: Timestamp) -> bool {
-        CLOCK_TOLERANCE < self.claimed_until.since(clock)
-            || self.first_slot.is_some_and(|first| MAX_WAIT_FOR_FIRST_RUN < first.since(clock))
+        self.claimed_until.since(clock) > CLOCK_TOLERANCE
+            || self.first_slot.is_some_and(|first| first.since(clock) > MAX_WAIT_FOR_FIRST_RUN)
     }
 }
 
@@ -362,8 +362,8 @@ impl Rules<'_> {
         let is_slow = rate.limiter == Limiter::Link
             && link_mbps(&rate) * f64::from(self.copies_beside(task)) < SLOW_LINK_MBPS;
         let is_news = match plan.is_slow {
-            true => RECOVERED_LINK_MBPS < mbps(rate.bytes, rate.millis) && (8 << 20) <= rate.bytes,
-            false => is_slow && SLOW_LINK_WARNING_INTERVAL <= self.now.log.since(plan.slow_at),
+            true => mbps(rate.bytes, rate.millis) > RECOVERED_LINK_MBPS && rate.bytes >= (8 << 20),
+            false => is_slow && self.now.log.since(plan.slow_at) >= SLOW_LINK_WARNING_INTERVAL,
         };
         is_news.then(|| LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into())
     }

@@ -102,7 +102,7 @@ impl<'a> Rules<'a> {
             if self.compute.plan(&schedule.name).is_some() {
                 return Err(Refused::Exists("job", schedule.name));
             }
-            if MAX_SCHEDULES <= self.compute.plans().filter(|plan| !plan.follows_defaults).count() {
+            if self.compute.plans().filter(|plan| !plan.follows_defaults).count() >= MAX_SCHEDULES {
                 return Err(Refused::Full("jobs", MAX_SCHEDULES));
             }
         }
@@ -204,7 +204,7 @@ impl<'a> Rules<'a> {
         if self.compute.dataset(&dataset.name).is_some() {
             return Err(Refused::Exists("dataset", dataset.name));
         }
-        if MAX_SCHEDULES <= self.compute.datasets.len() {
+        if self.compute.datasets.len() >= MAX_SCHEDULES {
             return Err(Refused::Full("datasets", MAX_SCHEDULES));
         }
         Ok(vec![DatasetDefined { dataset }.into()])

@@ -86,7 +86,7 @@ impl Rules<'_> {
         systems: &[RecordedSystem],
         has_messages: bool,
     ) -> Decided {
-        if MAX_SYSTEMS < systems.len() {
+        if systems.len() > MAX_SYSTEMS {
             return Err(Refused::Full("systems in one reading", MAX_SYSTEMS));
         }
         let mut events = Vec::new();
@@ -96,7 +96,7 @@ impl Rules<'_> {
                 events.push(CallsRead { system, customer, has_messages }.into());
             }
         }
-        if MAX_READINGS < events.len() {
+        if events.len() > MAX_READINGS {
             return Err(Refused::Full("owners of systems in one reading", MAX_READINGS));
         }
         Ok(events)

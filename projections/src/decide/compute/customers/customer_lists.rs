@@ -63,7 +63,7 @@ impl Rules<'_> {
         let lists = self.compute.lists_of(customer);
         let now = self.now.log;
         let is_new = |source: &&IpAddr| lists.unblock(**source, now).is_none();
-        if MAX_CUSTOMER_ENTRIES < lists.unblocks(now).count() + sources.iter().filter(is_new).count() {
+        if lists.unblocks(now).count() + sources.iter().filter(is_new).count() > MAX_CUSTOMER_ENTRIES {
             let detail = format!(
                 "{customer} can have {MAX_CUSTOMER_ENTRIES} unblocked addresses; allow their network"
             );
@@ -147,8 +147,7 @@ impl Rules<'_> {
             return Err(Refused::invalid("seconds", &seconds.to_string(), advice));
         }
         let staying = self.compute.lists_of(customer).entries(self.now.log);
-        if MAX_CUSTOMER_ENTRIES
-            < staying.filter(|(listed, _)| !networks.contains(listed)).count() + networks.len()
+        if staying.filter(|(listed, _)| !networks.contains(listed)).count() + networks.len() > MAX_CUSTOMER_ENTRIES
         {
             let detail =
                 format!("the lists of {customer} hold {MAX_CUSTOMER_ENTRIES} entries; remove some first");

@@ -33,7 +33,7 @@ impl DescriptionChange {
             }
         }
         let is_wrong =
-            |note: &&String| MAX_NOTE < note.chars().count() || !note.split('\n').all(is_visible_line);
+            |note: &&String| note.chars().count() > MAX_NOTE || !note.split('\n').all(is_visible_line);
         self.note.as_ref().filter(is_wrong).map_or(Ok(()), |note| {
             Err(Refused::invalid(
                 "note",

@@ -237,7 +237,7 @@ impl Rules<'_> {
         let runs_at_site = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| !away.is_off);
         let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
         let on = Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
-        if MAX_STOPPED < on.len() {
+        if on.len() > MAX_STOPPED {
             let detail = format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::conflict("list_full", detail));
         }

@@ -115,7 +115,7 @@ impl Rules<'_> {
         };
         let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
         let changed: Vec<Event> = servers.filter_map(lowered).collect();
-        if MAX_LIMITED < changed.len() {
+        if changed.len() > MAX_LIMITED {
             return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
         }
         Ok([vec![LimitsImposed { customer, server: None, limits, grace_seconds: None }.into()], changed]
@@ -131,7 +131,7 @@ impl Rules<'_> {
         grace_seconds: Option<u32>,
     ) -> Option<Event> {
         let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
-        let grace_seconds = grace_seconds.filter(|seconds| DEFAULT_GRACE < *seconds);
+        let grace_seconds = grace_seconds.filter(|seconds| *seconds > DEFAULT_GRACE);
         let is_recorded = self.is_provider() && customer != SYSTEM;
         (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
             LimitsImposed { customer: customer.to_owned(), server: Some(server), limits, grace_seconds }.into()

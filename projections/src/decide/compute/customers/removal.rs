@@ -32,7 +32,7 @@ pub(in crate::decide) fn keep_customer(
     if model.compute.removal_of(customer).is_some() {
         return Ok(None);
     }
-    if MAX_KEPT_CUSTOMERS <= model.compute.kept_customers().count() {
+    if model.compute.kept_customers().count() >= MAX_KEPT_CUSTOMERS {
         let detail = RefusalText::advised(
             format!("{MAX_KEPT_CUSTOMERS} removed customers are kept already"),
             "erase one of them, or this one, with `palisade customer remove NAME --purge`",

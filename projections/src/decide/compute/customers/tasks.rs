@@ -80,7 +80,7 @@ impl Rules<'_> {
         let is_own =
             |task: &&Task| matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer);
         let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
-        if MAX_CHECKS <= tests.len() || tests.iter().any(|task| task.server() == Some(point.server)) {
+        if tests.len() >= MAX_CHECKS || tests.iter().any(|task| task.server() == Some(point.server)) {
             let detail = RefusalText::advised(
                 format!("a server has one restore test at a time, and a customer {MAX_CHECKS}"),
                 format!("test {name} when `palisade tasks` shows that they have ended"),

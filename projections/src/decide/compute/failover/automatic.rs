@@ -220,7 +220,7 @@ impl Compute {
         // started.
         let others = self.leases.iter().filter(|(other, _)| !self.silent.contains_key(other));
         let first_start = others.map(|(_, leases)| leases.since).min()?;
-        (SHORTEST_START < first_start.since(*heard)).then(|| first_start.after(COLD_START_WAIT))
+        (first_start.since(*heard) > SHORTEST_START).then(|| first_start.after(COLD_START_WAIT))
     }
 
     fn reason_to_hold(&self, server: &Server, failure: Failure<'_>, now: Timestamp) -> Option<FailoverHold> {
@@ -233,7 +233,7 @@ impl Compute {
         } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard)) {
             Some(FailoverHold::ManyHosts)
         } else {
-            (MAX_FAILOVERS_AN_HOUR <= recent).then_some(FailoverHold::Repeated)
+            (recent >= MAX_FAILOVERS_AN_HOUR).then_some(FailoverHold::Repeated)
         }
     }
 
@@ -246,7 +246,7 @@ impl Compute {
         let silent = others.count() + usize::from(self.should_answer(host));
         #[cfg(bug = "failover_stampede")]
         let silent = if log_format::planted::is_on("failover_stampede") { 0 } else { silent };
-        2 <= silent && self.leases.len() < 3 * silent
+        silent >= 2 && self.leases.len() < 3 * silent
     }
 
     /// Chooses the recovery point for a failover. Each candidate comes with the maximum age that

@@ -211,7 +211,7 @@ impl Rules<'_> {
                 let DrainState::Moving(task) = state else { return false };
                 task.is_live() || task.is_before(Step::AwaitIdle)
             };
-            if MAX_COPYING_MOVES <= progress.iter().filter(|(_, state)| is_copying(state)).count() {
+            if progress.iter().filter(|(_, state)| is_copying(state)).count() >= MAX_COPYING_MOVES {
                 return None;
             }
             let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);

@@ -70,7 +70,7 @@ impl Compute {
     /// Whether a host that is silent now still reached these networks after another had lost them.
     fn had_uplink_after(&self, nics: &[Nic], lost: Timestamp) -> bool {
         self.silent.iter().any(|(host, heard)| {
-            REPORTS_APART < heard.since(lost)
+            heard.since(lost) > REPORTS_APART
                 && self.capabilities_of(*host).is_ok()
                 && self.lost_uplink(*host, nics).is_none()
         })

@@ -114,7 +114,7 @@ impl<'a> Rules<'a> {
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
         let has_form =
             bridge.starts_with(|first: char| first.is_ascii_alphabetic()) && bridge.chars().all(is_plain);
-        if !has_form || MAX_BRIDGE_NAME_BYTES < bridge.len() {
+        if !has_form || bridge.len() > MAX_BRIDGE_NAME_BYTES {
             let advice = format!(
                 "is not the name of a bridge: up to {MAX_BRIDGE_NAME_BYTES} letters and digits, as in br0"
             );
@@ -132,7 +132,7 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("range_in_use", detail));
         }
-        if MAX_NETWORKS <= self.compute.networks.len() {
+        if self.compute.networks.len() >= MAX_NETWORKS {
             return Err(Refused::Full("networks", MAX_NETWORKS));
         }
         let services_set = self.set_services(&network, services, routing.is_routed)?;

@@ -77,7 +77,7 @@ impl<'a> Rules<'a> {
                 return Err(Refused::invalid("at", &other.to_string(), advice));
             }
             (Some(known), _) if known.outside.forwards.contains(&forward) => return Ok(Vec::new()),
-            (Some(known), _) if Reachability::MAX_FORWARDS <= known.outside.forwards.len() => {
+            (Some(known), _) if known.outside.forwards.len() >= Reachability::MAX_FORWARDS => {
                 return Err(Refused::Full("forwards", Reachability::MAX_FORWARDS));
             }
             (Some(known), _) => (known.outside.address, known.host),

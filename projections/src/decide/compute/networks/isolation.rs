@@ -89,7 +89,7 @@ impl Compute {
     pub fn is_filter_report_unrecorded(&self, server: ServerId, packets: &[Filtered], now: Timestamp) -> bool {
         self.filtered.get(&server).map_or(!packets.is_empty(), |(since, known)| {
             let has_only_grown = known.iter().all(|packet| packets.contains(packet));
-            known != packets && (has_only_grown || FILTER_REPORT_INTERVAL <= now.since(*since))
+            known != packets && (has_only_grown || now.since(*since) >= FILTER_REPORT_INTERVAL)
         })
     }
 }

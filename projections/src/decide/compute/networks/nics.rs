@@ -83,7 +83,7 @@ impl Rules<'_> {
         request: &NicRequest,
         number: u8,
     ) -> Result<(), Refused> {
-        if ServerSpec::MAX_ADDRESSES <= spec.addresses().count() {
+        if spec.addresses().count() >= ServerSpec::MAX_ADDRESSES {
             return Err(limit_reached_error(spec, "addresses", ServerSpec::MAX_ADDRESSES));
         }
         let address = self.choose_address(spec, network, request.address)?;

@@ -49,7 +49,7 @@ impl<'a> Rules<'a> {
             ImageOffer::Customers(names) => names.into_iter().map(Some).collect(),
         };
         let changed = Vec::from_iter(wanted.symmetric_difference(self.compute.offers_of(network)));
-        if MAX_CHANGED < changed.len() {
+        if changed.len() > MAX_CHANGED {
             let advice = format!("changes more than {MAX_CHANGED} offers at once; take several steps");
             return Err(Refused::invalid("offer", name, advice));
         }

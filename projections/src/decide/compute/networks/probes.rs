@@ -45,7 +45,7 @@ impl Compute {
     pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
         let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
         let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
-        let is_wide = |(first, last): &(u128, u128)| MIN_CONTROL_SPAN <= last.saturating_sub(*first);
+        let is_wide = |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
         let (first, last) = given.filter(is_wide).unwrap_or(whole);
         let length = last - first;
         let at_fifth = |fifth: u128| {

@@ -134,7 +134,7 @@ impl Rules<'_> {
         let event = |(network, mut reaches): (&ServerNetwork, BTreeSet<ReachRule>)| {
             let before = self.compute.reaches_of(network);
             reaches.extend(before);
-            if ReachRule::MAX < reaches.len() {
+            if reaches.len() > ReachRule::MAX {
                 reaches = BTreeSet::from_iter(before.iter().copied().take(ReachRule::MAX - 1));
                 reaches.insert(ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::All });
             }

@@ -51,7 +51,7 @@ pub fn foreign_name_text(name: &str) -> RefusalText {
 pub fn check_acme(
     AcmeSettings { directory, email, directory_ca, dns_hook, .. }: &AcmeSettings,
 ) -> Result<(), Refused> {
-    if MAX_URL_BYTES < directory.len()
+    if directory.len() > MAX_URL_BYTES
         || !directory.starts_with("https://")
         || WebUrl::parse(directory.as_bytes()).is_err()
     {
@@ -145,7 +145,7 @@ impl<'a> Rules<'a> {
                 "is no name such as pbx.example.com or *.bank.example.com",
             ));
         }
-        if MAX_NAMES < names.len() {
+        if names.len() > MAX_NAMES {
             return Err(Refused::Full("names for one customer", MAX_NAMES));
         }
         let before = self.compute.certificate_names(&customer);
@@ -155,7 +155,7 @@ impl<'a> Rules<'a> {
                 && is_among(before, name)
                 && !is_among(&names, name)
         });
-        if MAX_WITHDRAWN < withdrawn.len() {
+        if withdrawn.len() > MAX_WITHDRAWN {
             return Err(Refused::InUse(customer, "over 500 certificates for these names"));
         }
         let removals = withdrawn
@@ -196,10 +196,10 @@ impl<'a> Rules<'a> {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
             // Repeating the command retries a failed order.
             Some(known) => Ok(if known.record.failed.is_some() { events } else { Vec::new() }),
-            None if id.is_some() && Reachability::MAX_NAMES <= count => {
+            None if id.is_some() && count >= Reachability::MAX_NAMES => {
                 Err(Refused::Full("names for this server", Reachability::MAX_NAMES))
             }
-            None if MAX_NAMES <= count => Err(Refused::Full("names for the console", MAX_NAMES)),
+            None if count >= MAX_NAMES => Err(Refused::Full("names for the console", MAX_NAMES)),
             None => Ok(events),
         }
     }
@@ -225,7 +225,7 @@ impl<'a> Rules<'a> {
             );
             allow(is_among(self.compute.certificate_names(customer), name), &advice)?;
             is_charged = change != CertificateChange::Remove;
-            if is_charged && MAX_ORDERS_A_WEEK <= self.compute.certificates.orders_of(customer, self.now.log)
+            if is_charged && self.compute.certificates.orders_of(customer, self.now.log) >= MAX_ORDERS_A_WEEK
             {
                 let detail = format!(
                     "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"

@@ -302,9 +302,9 @@ let Some(server) = by_itself else {
             return Ok(());
         }
         let of_customer = self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
-        let what = if customer != SYSTEM && MAX_KEPT_OF_CUSTOMER <= of_customer.count() {
+        let what = if customer != SYSTEM && of_customer.count() >= MAX_KEPT_OF_CUSTOMER {
             format!("{customer} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
-        } else if MAX_SERVERS <= self.compute.kept.servers.len() {
+        } else if self.compute.kept.servers.len() >= MAX_SERVERS {
             format!("the cluster has {MAX_SERVERS} deleted servers")
         } else {
             return Ok(());

@@ -90,7 +90,7 @@ impl<'a> Rules<'a> {
         if names.contains(&name.as_str()) {
             return Err(Refused::Exists("image", name));
         }
-        if MAX_IMAGES <= names.len() {
+        if names.len() >= MAX_IMAGES {
             return Err(Refused::Full("images", MAX_IMAGES));
         }
         let (source, host, pool) = match ServerSource::parse(&source) {

@@ -262,7 +262,7 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn require_room_for_server(&self) -> Result<(), Refused> {
-        if MAX_SERVERS <= self.compute.servers.len() {
+        if self.compute.servers.len() >= MAX_SERVERS {
             return Err(Refused::Full("virtual servers", MAX_SERVERS));
         }
         Ok(())

@@ -249,11 +249,11 @@ fn reachability_error(reachability: &Reachability) -> Option<&'static str> {
 fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText> {
     let flaw = match (option, engine) {
         (ServerOption::Cpus(cpus), EngineKind::Lxc) => {
-            (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
+            (*cpus > Cpus::MAX).then_some("is more than any host has; use a number such as 2")
         }
         (ServerOption::Cpus(cpus), EngineKind::Qemu) => cpus
             .whole()
-            .is_none_or(|count| MAX_MACHINE_CPUS < count)
+            .is_none_or(|count| count > MAX_MACHINE_CPUS)
             .then_some("does not fit a virtual machine; use a whole number up to 255, such as 2"),
         (ServerOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
             .is_none_or(|known| known.name() != zone)
@@ -265,7 +265,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
         (ServerOption::Iso(_) | ServerOption::CpuModel(_), EngineKind::Lxc) => {
             return Some(RefusalText::advised("is for virtual machines", "add --engine qemu"));
         }
-        (ServerOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
+        (ServerOption::Iso(name), EngineKind::Qemu) => (name.len() > MAX_ISO_BYTES
             || name.contains(char::is_control))
         .then_some("is no name of an ISO, such as debian"),
         (ServerOption::Disk(bytes), _) => {
@@ -278,7 +278,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
             (Some(MAX_SWAP_BYTES) < swap.0).then_some("is no size for swap; use 0 to 16T, as in 512M")
         }
         (ServerOption::Io(mbps) | ServerOption::Bandwidth(mbps), _) => {
-            (MAX_MBPS < *mbps).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
+            (*mbps > MAX_MBPS).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
         }
         (ServerOption::Check(HealthCheckSetting::Command(_)), EngineKind::Qemu) => {
             Some("cannot be run in a virtual machine; use sip or sip:PORT")
@@ -305,15 +305,15 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
             .is_some_and(|name| check_name("backup", name).is_err())
             .then_some("is no name of a dataset, such as vault"),
         (ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others), _) => {
-            (OtherServers::MAX < others.0.len()).then_some("are too many; name up to 16 servers")
+            (others.0.len() > OtherServers::MAX).then_some("are too many; name up to 16 servers")
         }
-        (ServerOption::AlwaysCall(always_called), _) => (AlwaysCalled::MAX < always_called.0.len()).then_some("are more than 64"),
+        (ServerOption::AlwaysCall(always_called), _) => (always_called.0.len() > AlwaysCalled::MAX).then_some("are more than 64"),
         (ServerOption::TrunkPrefixes(prefixes), _) => (!TrunkPrefixes::are_sound(&prefixes.0)).then_some(NO_PREFIXES),
         (ServerOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
         (ServerOption::Reachability(reachability), _) => reachability_error(reachability),
         (ServerOption::Ports(ports), _) => ports_error(ports),
         (ServerOption::Priority(priority), _) => {
-            (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
+            (*priority > MAX_PRIORITY).then_some("is too high; use a number from 0 to 1000")
         }
         (ServerOption::AllowedAddresses(addresses), _) => allowed_addresses_error(&addresses.0),
     };
@@ -321,7 +321,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
 }
 
 fn allowed_addresses_error(addresses: &[AllowedAddress]) -> Option<&'static str> {
-    let too_many = AllowedAddresses::MAX < addresses.len();
+    let too_many = addresses.len() > AllowedAddresses::MAX;
     let flaw = too_many.then_some("are too many; allow up to 64, or a range such as 192.0.2.0/28");
     flaw.or_else(|| addresses.iter().find_map(allowed_address_error))
 }

@@ -94,7 +94,7 @@ impl Rules<'_> {
         if self.compute.pool(place).is_some() || self.compute.open_tasks().any(|task| task.at == *place) {
             return Err(Refused::Exists("pool", place.pool.clone()));
         }
-        if MAX_POOLS <= capabilities.pools.len() {
+        if capabilities.pools.len() >= MAX_POOLS {
             return Err(Refused::Full("pools on this host", MAX_POOLS));
         }
         Ok(capabilities)
@@ -138,7 +138,7 @@ impl Rules<'_> {
             .kept_servers()
             .filter(|kept| self.compute.points_of(kept.server.id).iter().any(is_there));
         let there = Vec::from_iter(there);
-        if MAX_PURGED_WITH_POOL < there.len() {
+        if there.len() > MAX_PURGED_WITH_POOL {
             return Err(Refused::InUse(place.pool.clone(), "deleted servers"));
         }
         let purged = there.into_iter().map(|kept| self.purge(kept, PurgeCause::Asked));

@@ -98,7 +98,7 @@ impl PortsChange {
 
     fn check(&self) -> Result<(), Refused> {
         for (field, list) in [("open", &self.open), ("close", &self.close), ("forget", &self.forget)] {
-            if InboundPorts::MAX_RULES < list.len() {
+            if list.len() > InboundPorts::MAX_RULES {
                 return Err(Refused::invalid(field, &format!("{} ports", list.len()), TOO_MANY_RULES));
             }
             if let Some((_, range)) = list.iter().find(|(_, range)| !is_range(*range)) {
@@ -108,7 +108,7 @@ impl PortsChange {
         if let Some((_, range)) = self.close.iter().find(|ports| self.open.contains(ports)) {
             return Err(Refused::invalid("close", &range.to_string(), "is also to be opened; choose one"));
         }
-        if InboundPorts::MAX_SOURCES < self.from.len() {
+        if self.from.len() > InboundPorts::MAX_SOURCES {
             return Err(Refused::invalid("from", &format!("{} sources", self.from.len()), TOO_MANY_SOURCES));
         }
         for source in &self.from {
@@ -236,10 +236,10 @@ fn source_error(source: OpenTo) -> Option<&'static str> {
 
 fn excess(ports: &InboundPorts) -> Option<&'static str> {
     let sources: usize = ports.rules.iter().map(|rule| rule.from.len()).sum();
-    if InboundPorts::MAX_RULES < ports.rules.len() {
+    if ports.rules.len() > InboundPorts::MAX_RULES {
         Some(TOO_MANY_RULES)
     } else {
-        (InboundPorts::MAX_SOURCES < sources).then_some(TOO_MANY_SOURCES)
+        (sources > InboundPorts::MAX_SOURCES).then_some(TOO_MANY_SOURCES)
     }
 }
 

@@ -163,14 +163,14 @@ impl Compute {
         if let Some(task) = self.task_without_test_call(server, now) {
             let is_rollback = matches!(task.work, TaskKind::Rollback { .. });
             let occasion = if is_rollback { TestCallOccasion::Rollback } else { TestCallOccasion::Failover };
-            let has_settled = task.end.as_ref().is_some_and(|(at, _)| SETTLING_TIME <= now.since(*at));
+            let has_settled = task.end.as_ref().is_some_and(|(at, _)| now.since(*at) >= SETTLING_TIME);
             return has_settled.then_some((occasion, Some(task.id)));
         }
         let calls = self.test_calls(server.id);
         let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
         // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
         let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
-        (is_harmless && TEST_CALL_RETRY <= now.since(failed.at)).then_some((TestCallOccasion::Retry, None))
+        (is_harmless && now.since(failed.at) >= TEST_CALL_RETRY).then_some((TestCallOccasion::Retry, None))
     }
 
     /// Whether the last test call is superseded by an update, an outage or an imminent call.

@@ -275,7 +275,7 @@ impl Rules<'_> {
         self.check_customer(&set.customer)?;
         set.always_call.0.sort();
         set.always_call.0.dedup();
-        if AlwaysCalled::MAX < set.always_call.0.len() {
+        if set.always_call.0.len() > AlwaysCalled::MAX {
             let given = format!("{} countries", set.always_call.0.len());
             let advice = format!("are too many; name up to {}", AlwaysCalled::MAX);
             return Err(Refused::invalid("always_call", &given, advice));

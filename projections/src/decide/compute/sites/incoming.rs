@@ -68,7 +68,7 @@ impl Rules<'_> {
     ) -> Result<ServerSpec, Refused> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
-        if ServerSpec::MAX_NICS < given.nics.len() || ServerSpec::MAX_ADDRESSES < given.addresses().count() {
+        if given.nics.len() > ServerSpec::MAX_NICS || given.addresses().count() > ServerSpec::MAX_ADDRESSES {
             let advice = "has more interfaces or addresses than a server can have: 8 and 32";
             return Err(Refused::invalid("name", &given.name, advice));
         }
@@ -241,7 +241,7 @@ impl Rules<'_> {
         self.require_adopted_pool(&place)?;
         self.rights.require(Privilege::ServerEdit)?;
         let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.server == id);
-        if self.compute.server(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
+        if self.compute.server(id).is_some() || is_left || epoch > MAX_ADOPTED_EPOCH {
             let name = self.compute.server(id).map_or(&new.spec.name, |server| &server.profile.name);
             let detail = format!("the cluster has {name} already, so this volume is an older one of it");
             return Err(Refused::conflict("already_exists", detail));
@@ -293,7 +293,7 @@ impl Rules<'_> {
             events.push(RecoveryPointKept { point: copy.into_point(place.clone(), purpose) }.into());
         }
         if labels.len() < events.len() && self.compute.dataset(&name).is_none() {
-            if MAX_SCHEDULES <= self.compute.datasets.len() {
+            if self.compute.datasets.len() >= MAX_SCHEDULES {
                 return Err(Refused::Full("datasets", MAX_SCHEDULES));
             }
             let most = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
@@ -309,7 +309,7 @@ impl Rules<'_> {
         &self,
         mut found: Vec<FoundRecoveryPoint>,
     ) -> Result<Vec<FoundRecoveryPoint>, Refused> {
-        if FoundRecoveryPoint::MAX < found.len() {
+        if found.len() > FoundRecoveryPoint::MAX {
             return Err(Refused::Full("copies in one request", FoundRecoveryPoint::MAX));
         }
         found.sort_by_key(|copy| (copy.taken_at, copy.point));
@@ -318,7 +318,7 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundRecoveryPoint) -> Result<FoundRecoveryPoint, Refused> {
-        if MAX_FOUND_POINTS <= self.compute.points_of(copy.server).len() {
+        if self.compute.points_of(copy.server).len() >= MAX_FOUND_POINTS {
             return Err(Refused::Full("copies of one server", MAX_FOUND_POINTS));
         }
         if self.compute.is_point_of_another(copy.point, copy.server) {

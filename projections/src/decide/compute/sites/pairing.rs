@@ -93,7 +93,7 @@ impl Compute {
         self.sites.servers.retain(|_, server| server.site != name);
         self.sites.away.retain(|_, away| away.site != name);
         self.sites.reported.retain(|_, reported| reported.site != name);
-        if 2 * MAX_SITES < self.sites.sent.len() {
+        if self.sites.sent.len() > 2 * MAX_SITES {
             let paired = Vec::from_iter(self.sites().map(|state| state.site.id));
             self.sites.sent.retain(|id, _| paired.contains(id));
         }
@@ -194,7 +194,7 @@ impl<'a> Rules<'a> {
         let before = self.site(name).ok();
         if before.is_none() {
             self.require_license()?;
-            if MAX_SITES <= self.compute.sites().count() {
+            if self.compute.sites().count() >= MAX_SITES {
                 return Err(Refused::Full("sites", MAX_SITES));
             }
         }
@@ -287,7 +287,7 @@ impl<'a> Rules<'a> {
             let local = self
                 .former_network(candidate, &policy.customer)
                 .ok_or_else(|| Refused::invalid("to", candidate, advice))?;
-            if MAX_MAPPED_NETWORKS <= policy.networks.len() {
+            if policy.networks.len() >= MAX_MAPPED_NETWORKS {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
             policy.networks.push((theirs.to_owned(), local.name.clone()));
@@ -335,7 +335,7 @@ impl<'a> Rules<'a> {
 }
 
 fn changed_policy(mut policy: SourcePolicy, change: SourceChange) -> Result<SourcePolicy, Refused> {
-    policy.quota_bytes = change.quota_bytes.or(policy.quota_bytes).filter(|bytes| 0 < *bytes);
+    policy.quota_bytes = change.quota_bytes.or(policy.quota_bytes).filter(|bytes| *bytes > 0);
     policy.keep_days = change.keep_days.unwrap_or(policy.keep_days);
     check_range("keep_days", policy.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| policy)
 }

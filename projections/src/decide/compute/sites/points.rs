@@ -43,7 +43,7 @@ impl SourceServer {
 
 /// Until when the site holds each of a server's points, given their arrival times, oldest first.
 fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
-    let rules = [(HOUR, DAY * u32::from(0 < keep_days)), (DAY, DAY * u32::from(keep_days))];
+    let rules = [(HOUR, DAY * u32::from(keep_days > 0)), (DAY, DAY * u32::from(keep_days))];
     let mut seen = BTreeSet::new();
     let until = |at: &Timestamp| {
         let period = |length: Duration| at.since(Timestamp::ZERO).as_secs() / length.as_secs();
@@ -137,7 +137,7 @@ impl Rules<'_> {
         match self.compute.source_server(server) {
             Some(source_server) if source_server.site != site => Err(Refused::Exists("virtual server", server.to_string())),
             None if is_known => Err(Refused::Exists("virtual server", server.to_string())),
-            None if MAX_SERVERS <= self.compute.servers_of_source(site).count() => {
+            None if self.compute.servers_of_source(site).count() >= MAX_SERVERS => {
                 Err(Refused::Full("servers of one source", MAX_SERVERS))
             }
             Some(_) if self.compute.server(server).is_some() || self.has_volume_to_remove(server) => {
@@ -197,7 +197,7 @@ impl Rules<'_> {
     }
 
     fn require_room_for_point(&self, name: &str, policy: &SourcePolicy, server: ServerId) -> Result<(), Refused> {
-        if MAX_FOUND_POINTS <= self.compute.points_of(server).len() {
+        if self.compute.points_of(server).len() >= MAX_FOUND_POINTS {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }
         match policy.quota_bytes {

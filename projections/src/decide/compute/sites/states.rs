@@ -36,7 +36,7 @@ impl Compute {
         if !sent.contains(&id) {
             sent.push(id);
         }
-        if MAX_REPORTED < sent.len()
+        if sent.len() > MAX_REPORTED
             && let Some(oldest) = sent.iter().position(|id| !self.servers.contains_key(id))
         {
             sent.remove(oldest);

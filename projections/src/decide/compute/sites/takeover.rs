@@ -268,7 +268,7 @@ impl<'a> Rules<'a> {
                 "{server_name} has moved at the site; run `palisade server move {server_name} --to {host}` there"
                 ));
                 }
-                if self.compute.is_point_of_another(point, id) || MAX_FOUND_POINTS <= self.compute.points_of(id).len() {
+                if self.compute.is_point_of_another(point, id) || self.compute.points_of(id).len() >= MAX_FOUND_POINTS {
                 return Err(Refused::Exists("recovery point", point.to_string()));
                 }
                 let is_held = self.compute.source_server(id).is_some_and(|source_server| source_server.returning == Some(point));

@@ -39,7 +39,7 @@ impl Capacities {
 
     fn is_mail_due(&self, judged: &PoolJudged, at: Timestamp) -> bool {
         let last = self.warnings.get(&judged.place);
-        judged.is_nearly_full && last.is_none_or(|last| POOL_MAIL_INTERVAL <= at.since(last.mailed_at))
+        judged.is_nearly_full && last.is_none_or(|last| at.since(last.mailed_at) >= POOL_MAIL_INTERVAL)
     }
 
     /// Whether a host has this MAC address, or sees it at a gateway.

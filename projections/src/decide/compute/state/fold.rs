@@ -37,7 +37,7 @@ impl Compute {
             self.follow_change(event);
             self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
-            self.is_new.get_or_insert(FIRST_LEVEL_OF_NEW_LOGS <= self.level);
+            self.is_new.get_or_insert(self.level >= FIRST_LEVEL_OF_NEW_LOGS);
             if self.has(Feature::Returns) {
                 self.revision += 1;
                 self.follow_addresses_of(enrolled.host, &enrolled.addresses);

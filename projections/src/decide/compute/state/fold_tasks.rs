@@ -284,7 +284,7 @@ impl Compute {
         };
         run.end_if_done(at);
         plan.runs.push_back(run);
-        if MAX_RUNS < plan.runs.len()
+        if plan.runs.len() > MAX_RUNS
             && let Some(oldest) = plan.runs.iter().position(|run| run.ended_at.is_some())
         {
             plan.runs.remove(oldest);

@@ -162,12 +162,12 @@ impl Outages {
             let sums = self.months.entry(month).or_default().entry((outage.subject.customer.clone(), id));
             sums.or_default().add(outage, usage.part_in(month, outage.from, until));
         }
-        while MAX_MONTHS < self.months.len() {
+        while self.months.len() > MAX_MONTHS {
             self.months.pop_first();
         }
         self.ended.push_back(record);
         let is_own = |record: &OutageRecord| record.outage.subject.id == id;
-        if MAX_OUTAGES_OF_A_SERVER < self.ended.iter().filter(|record| is_own(record)).count()
+        if self.ended.iter().filter(|record| is_own(record)).count() > MAX_OUTAGES_OF_A_SERVER
             && let Some(oldest) = self.ended.iter().position(is_own)
         {
             self.ended.remove(oldest);
@@ -312,7 +312,7 @@ self.follow_step(done, at);
         let runs = server.is_on && matches!(server.condition.0, Condition::Running(_));
         if let Output::Arrived(millis) = output {
             let pause = Duration::from_millis((*millis).into());
-            if NOTICED_PAUSE <= pause && self.outages.open_of(id).is_none() {
+            if pause >= NOTICED_PAUSE && self.outages.open_of(id).is_none() {
                 self.observe_outage(id, OutageCause::Move, at.before(pause), task_id);
                 self.outages.end(id, at, &self.usage);
             }

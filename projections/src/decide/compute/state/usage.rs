@@ -235,7 +235,7 @@ impl UsageBook {
 
     /// Whether the state has dropped this month for its age.
     pub fn has_forgotten(&self, month: Month) -> bool {
-        MAX_MONTHS <= self.months.len()
+        self.months.len() >= MAX_MONTHS
             && self.months.first_key_value().is_some_and(|(first, _)| month < *first)
     }
 
@@ -264,7 +264,7 @@ impl UsageBook {
                 *last = Month(*month).max(*last);
             }
         }
-        if MAX_MONTHS < self.months.len() {
+        if self.months.len() > MAX_MONTHS {
             self.forget_first_month();
         }
         // No month waits for the hosts of a lost cluster.

@@ -265,7 +265,7 @@ impl Rules<'_> {
         let mut items = Vec::new();
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
             match self.schedules_that_copy(server, batch.order.work.action == BatchAction::Backup) {
-                Ok(plans) if plans.iter().any(|plan| MAX_RUNS_BESIDE <= plan.open_runs().count()) => break,
+                Ok(plans) if plans.iter().any(|plan| plan.open_runs().count() >= MAX_RUNS_BESIDE) => break,
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
                     items.push(BatchItem { server, task: None, state: BatchItemState::Running(runs) });
@@ -276,7 +276,7 @@ impl Rules<'_> {
                 Err(why) => items.push(refused_item(server, &why)),
             }
             // Each item names its runs, and all must fit into one event.
-            if MAX_ITEMS <= by_schedule.len() {
+            if by_schedule.len() >= MAX_ITEMS {
                 break;
             }
         }

@@ -315,10 +315,10 @@ impl Rules<'_> {
         let (to, doer) = match takeover_target {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
-            Some(to) => (Some(to.host), (0 < task.failures).then(|| task.host())),
+            Some(to) => (Some(to.host), (task.failures > 0).then(|| task.host())),
             None => (self.removed_target(task), Some(task.host())),
         };
-        let is_long_ago = |since| INACTIVE_HOST_TIMEOUT <= self.now.log.since(since);
+        let is_long_ago = |since| self.now.log.since(since) >= INACTIVE_HOST_TIMEOUT;
         let awaited = self.compute.host_with_blocking_leftover(task);
         let mut needed = [to, doer, awaited].into_iter().flatten();
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {

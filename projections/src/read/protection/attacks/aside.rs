@@ -111,7 +111,7 @@ impl AttackLog {
 }
 
 fn is_apart(segment: &Arc<Segment>) -> bool {
-    APART_FROM <= segment.len()
+    segment.len() >= APART_FROM
 }
 
 impl Outline {

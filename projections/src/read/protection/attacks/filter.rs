@@ -148,7 +148,7 @@ impl AttackFilter {
             let condition = condition(&text, colon, names)
                 .map_err(|advice| FilterError { term: text.chars().take(MAX_SHOWN).collect(), advice })?;
             self.terms.extend(condition.map(|condition| Term { condition, is_excluded }));
-            if MAX_TERMS < self.terms.len() {
+            if self.terms.len() > MAX_TERMS {
                 let advice = format!("search for {MAX_TERMS} things at most");
                 return Err(FilterError { term: text.chars().take(MAX_SHOWN).collect(), advice });
             }

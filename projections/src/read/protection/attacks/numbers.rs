@@ -30,13 +30,13 @@ impl Numbers {
             let number = number - least;
             word |= number << filled;
             filled += bits;
-            if u64::BITS <= filled {
+            if filled >= u64::BITS {
                 words.push(word);
                 filled -= u64::BITS;
                 word = number.checked_shr(bits - filled).unwrap_or(0);
             }
         }
-        if 0 < filled {
+        if filled > 0 {
             words.push(word);
         }
         Self { least, bits, words }

@@ -104,7 +104,7 @@ impl AttackLog {
                 }
                 Piece::Segment(segment, gone) => {
                     let Some(selected) = selector.select(segment, gone) else { continue };
-                    if 0 < skip {
+                    if skip > 0 {
                         let count = selected.count();
                         if count <= skip {
                             skip -= count;
@@ -192,7 +192,7 @@ impl AttackLog {
         for selected in self.selected(&Selector::new(filter)) {
             let column = column(selected.segment);
             for (code, count) in selected.counts(column).into_iter().enumerate() {
-                if 0 < count && let Some(item) = column.values.item(code) {
+                if count > 0 && let Some(item) = column.values.item(code) {
                     add(item, count as usize);
                 }
             }
@@ -290,7 +290,7 @@ impl<T, L: Iterator<Item = T>, R: Iterator<Item = T>> Iterator for Either<L, R> 
 /// Skips items and reduces the number that remains to skip.
 fn skipping<T>(skip: &mut usize, items: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     items.filter(move |_| {
-        let is_left_out = 0 < *skip;
+        let is_left_out = *skip > 0;
         *skip = skip.saturating_sub(1);
         !is_left_out
     })

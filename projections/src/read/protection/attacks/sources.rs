@@ -143,7 +143,7 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
         *count += 1;
         *kinds |= bit;
     }
-    let held = held.into_iter().enumerate().filter(|(_, Rows(count, ..))| 0 < *count);
+    let held = held.into_iter().enumerate().filter(|(_, Rows(count, ..))| *count > 0);
     let group = |(code, Rows(count, first, last, kinds))| {
         let source = sources.values.item(code)?;
         let country = countries.get(last as usize)?;

@@ -209,6 +209,6 @@ mod tests {
             assert_eq!(found, [number - 10_000]);
         }
         let stopped = (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
-        assert!(900 < stopped.count());
+        assert!(stopped.count() > 900);
     }
 }

@@ -231,6 +231,6 @@ fn call_new_countries(fixture: &mut Fixture) {
 fn count_unreadable(fixture: &mut Fixture, unreadable: u32) {
     let server = fixture.cluster.server("pbx").clone();
     let at = Timestamp::from_seconds(100 - u64::from(unreadable));
-    let dialling = Dialling { unreadable, is_burst: 0 < unreadable, at, ..Dialling::default() };
+    let dialling = Dialling { unreadable, is_burst: unreadable > 0, at, ..Dialling::default() };
     fixture.cluster.report(server.place.host, Report::Dialling { server: server.id, dialling: Box::new(dialling) });
 }

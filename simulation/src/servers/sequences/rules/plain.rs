@@ -87,7 +87,7 @@ impl World {
             phones.path_faults.values().any(|flaw| *flaw == PathFault::Split).then_some(now).or(paths.split_at);
         let members = cluster.members();
         let is_calm = phones.path_faults.is_empty()
-            && 3 <= members.len()
+            && members.len() >= 3
             && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows
@@ -102,7 +102,7 @@ impl World {
             let ready = paths.calm_since.zip(paths.gateway_since).map(|(calm, set)| calm.max(set).max(since));
             let holds = is_tested
                 && paths.gateway_since.is_some()
-                && 3 <= members.len()
+                && members.len() >= 3
                 && paths.well_since.contains_key(host);
             let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
             // Without the gateway's answers no agent opens a lease that has ended.

@@ -55,7 +55,7 @@ impl World {
     /// Only a fault that the cluster could not know of when it began a failover may make it fail.
     fn check_promise(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
-        let is_promised = 3 <= self.source.members().len() || self.source.follows(task.at.host);
+        let is_promised = self.source.members().len() >= 3 || self.source.follows(task.at.host);
         if !is_promised {
             return;
         }

@@ -40,7 +40,7 @@ impl World {
             engine.is_plugged_in(server, self.now) && self.judge.guests.contains_key(&(Side::Source, host, server));
         let write = if has_written { self.volume((Side::Source, server), host) } else { None };
         self.judge.updates.insert(id, write);
-        (program != "true" && 1 < begun)
+        (program != "true" && begun > 1)
             .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
     }
 

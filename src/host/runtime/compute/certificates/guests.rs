@@ -57,7 +57,7 @@ impl BackgroundTask for GuestCertificateTask {
                 PAUSES.0.saturating_mul(2_u32.saturating_pow(*misses)).min(PAUSES.1)
             };
             *misses = if is_in_use { 0 } else { misses.saturating_add(1) };
-            if problem.is_none() || QUIET_FAILURES < *misses {
+            if problem.is_none() || *misses > QUIET_FAILURES {
                 let seen = CertificateInstalled { subject, serial: issued.serial, run, is_in_use, problem };
                 if let Err(problem) = self
                     .engines

@@ -91,8 +91,8 @@ mod tests {
     #[test]
     fn a_server_may_drop_unknown_sources_if_it_did_before_or_answers_its_phones() {
         assert_eq!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)), Ok(0));
-        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, 9 <= second)), Ok(9));
-        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Silent, 9 <= second)), Ok(9));
+        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, second >= 9)), Ok(9));
+        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Silent, second >= 9)), Ok(9));
         assert!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (NoGateway, true)).is_err());
     }
 

@@ -136,7 +136,7 @@ impl SiteHandler {
 
     fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
-        permits.retain(|_, semaphore| 1 < Arc::strong_count(semaphore));
+        permits.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
         let semaphore = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
         Arc::clone(semaphore).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
     }
@@ -400,7 +400,7 @@ impl SiteHandler {
                     return Ok(transfer_of(EpochToken { server, epoch: other_server.epoch }, point, &other_server.place));
                 }
             }
-            if KEEP_ALIVE_INTERVAL <= reported.elapsed() {
+            if reported.elapsed() >= KEEP_ALIVE_INTERVAL {
                 reported = Instant::now();
                 wire::send_frame(stream, Frame::Data(Vec::new())).await?;
             }

@@ -116,7 +116,7 @@ mod tests {
         let lacks = |second, what| (second, Some(format!("{second} s after the command, {what}")));
         assert_eq!(verdict(|_| (true, office(old, 9))), (10, None));
         assert_eq!(
-            verdict(|second| (5 < second, office(if second < 20 { old } else { at(20) }, 10))),
+            verdict(|second| (second > 5, office(if second < 20 { old } else { at(20) }, 10))),
             (29, None)
         );
         assert_eq!(verdict(|_| (false, office(old, 10))), lacks(60, "it fails its check"));
@@ -125,7 +125,7 @@ mod tests {
             lacks(63, "it fails its check")
         );
         assert_eq!(
-            verdict(|second| (5 < second, office(old, 10))),
+            verdict(|second| (second > 5, office(old, 10))),
             lacks(120, "0 of its 1 trunks have registered")
         );
         assert_eq!(verdict(|_| (true, office(old, 4))), lacks(120, "4 of its 10 phones are back"));

@@ -82,7 +82,7 @@ impl Stores {
         let mut histories = 0;
         let mut all = Vec::new();
         for asked in questions {
-            if room == 0 || MAX_HISTORIES <= histories {
+            if room == 0 || histories >= MAX_HISTORIES {
                 break;
             }
             let mut response =
