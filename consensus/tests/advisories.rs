@@ -25,8 +25,8 @@ fn deeply_nested_unknown_groups_are_an_error() {
 #[test]
 fn deeply_nested_known_messages_are_an_error() {
     let mut bytes = Vec::new();
-    // A value of a list with one value, and so on. These are the only recursive messages in the
-    // library.
+    // Builds a value that holds a list with one value, and so on. These are the only recursive
+    // messages in the library.
     for _ in 0..2_000 {
         bytes = field(0x32, &field(0x0a, &bytes));
     }

@@ -1,4 +1,5 @@
-//! Which certificate the console shows. The host and its command line must agree on that.
+//! Chooses the certificate that the console presents. The host and its command line must agree on
+//! it.
 
 use std::path::Path;
 
@@ -28,8 +29,8 @@ pub fn has_host_key(config: &Config) -> bool {
     }
 }
 
-/// Whether `console.certificate` is for a key of the host that a renewal has replaced. The host
-/// has caused that itself, so it must not keep the host from starting.
+/// Whether `console.certificate` belongs to a host key that a renewal has since replaced. The host
+/// caused this mismatch itself, so the mismatch must not keep it from starting.
 pub fn is_outdated(config: &Config) -> bool {
     let ConsoleSecurity::Files { certificate, .. } = &config.console.security else { return false };
     let key_in = |path: &Path| {

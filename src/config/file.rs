@@ -96,7 +96,8 @@ pub(super) struct ClusterSection {
     pub(super) hosts: Spanned<Vec<PeerSection>>,
 }
 
-/// Beside the configuration, as `cluster init` writes it.
+/// The default of `cluster.ca_key`: a file beside the configuration, where `cluster init` writes
+/// it.
 fn ca_key() -> PathBuf {
     PathBuf::from("ca.key")
 }
@@ -331,7 +332,7 @@ pub(super) struct SyslogSection {
 }
 
 impl PortText {
-    /// `None`: it is neither.
+    /// Parses the text; `None` if it is neither a valid port nor a valid range.
     pub fn range(&self) -> Option<PortRange> {
         let number = |text: &str| text.trim().parse::<u16>().ok();
         let (first, last) = match self {

@@ -25,9 +25,9 @@ use crate::provision::{self, CONFIGURATION};
 use crate::secret_files::wrapping_key;
 use crate::{Config, ConfigError, rewrite};
 
-/// Where the service keeps what changes.
+/// The default folder for the files that the service changes.
 pub const USUAL_STATE: &str = "/var/lib/palisade";
-/// Depth of folders that is followed; a data directory has three levels.
+/// The maximum depth of folders that is followed. A data directory has three levels.
 const MAX_DEPTH: usize = 8;
 
 /// The paths of an installed host. The owner of `state` is the host's user.
@@ -36,7 +36,7 @@ pub struct Installation {
     state: PathBuf,
 }
 
-/// Why a host was not installed. Its folder is as before.
+/// Why a host was not installed. The host's folder is unchanged.
 #[derive(Debug, Error)]
 pub enum InstallError {
     /// A host was set up here before.
@@ -49,10 +49,10 @@ pub enum InstallError {
     /// An earlier set-up has left its folder.
     #[error("an earlier setup was interrupted; finish it with `palisade setup --from {}`, or delete that folder", .0.display())]
     Unfinished(PathBuf),
-    /// The keys are in their place already.
+    /// The keys are already installed.
     #[error("this host has its keys in {} already; there is nothing to move", .0.display())]
     Installed(PathBuf),
-    /// The host runs.
+    /// The host is running.
     #[error("{} is in use: stop the host first", .0.display())]
     Running(PathBuf),
     /// The configuration cannot be used.
@@ -63,7 +63,7 @@ pub enum InstallError {
     Failed(#[from] anyhow::Error),
 }
 
-/// A file or folder and its new name.
+/// A file or folder and its new path.
 struct Move {
     from: PathBuf,
     to: PathBuf,
@@ -81,11 +81,11 @@ impl Installation {
         &self.configuration
     }
 
-    /// Makes both folders, and refuses a machine that has a host. Returns a folder in which a new
-    /// host can be prepared.
+    /// Creates both folders, and refuses if the machine already has a host. Returns a folder in
+    /// which a new host can be prepared.
     pub fn prepare(&self) -> Result<PathBuf, InstallError> {
         let staging = self.staging();
-        unused([&self.configuration, &self.keys(), &self.data()])?;
+        require_unused([&self.configuration, &self.keys(), &self.data()])?;
         if staging.exists() {
             return Err(InstallError::Unfinished(staging));
         }
@@ -93,8 +93,8 @@ impl Installation {
         Ok(staging)
     }
 
-    /// The folder of a new host that an interrupted setup has not moved into place. Removes
-    /// unusable leftovers: a folder that was half written, and half of a move.
+    /// Returns the folder of a new host that an interrupted setup has not installed. Removes
+    /// unusable leftovers: a half-written folder, and a half-finished move.
     pub fn interrupted(&self) -> anyhow::Result<Option<PathBuf>> {
         let staging = self.staging();
         let clear = |path: &Path| match path.exists() {
@@ -118,8 +118,8 @@ impl Installation {
         Ok(Some(staging))
     }
 
-    /// Moves the stopped host in `folder` here. Returns its data directory if that stays where it
-    /// is, because the administrator put it elsewhere.
+    /// Moves the stopped host in `folder` into this installation. Returns the host's data directory
+    /// if it is not moved, because the administrator put it outside `folder`.
     pub fn adopt(&self, folder: &Path) -> Result<Option<PathBuf>, InstallError> {
         let folder = folder.canonicalize().with_context(|| format!("open {}", folder.display()))?;
         let file = folder.join(CONFIGURATION);
@@ -131,8 +131,8 @@ impl Installation {
         }
         let stays = config.data.exists() && !is_inside(&config.data, &folder);
         let data = if stays { config.data.canonicalize().context("find host.data")? } else { self.data() };
-        unused([&self.keys()])?;
-        unused(
+        require_unused([&self.keys()])?;
+        require_unused(
             [(&self.configuration, !is_in_place), (&data, !stays)]
                 .into_iter()
                 .filter_map(|(path, is_new)| is_new.then_some(path)),
@@ -146,7 +146,7 @@ impl Installation {
         let named: Vec<Move> =
             named.map(|name| Move { from: folder.join(&name), to: self.folder().join(name) }).collect();
         let (kept, named) = if is_in_place { (named, Vec::new()) } else { (Vec::new(), named) };
-        unused(named.iter().map(|file| &file.to))?;
+        require_unused(named.iter().map(|file| &file.to))?;
         moves.extend(named);
         let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
         let owned = kept.into_iter().map(|file| file.to).chain(stays.then(|| data.clone())).collect();
@@ -166,7 +166,8 @@ impl Installation {
         Ok(stays.then_some(data))
     }
 
-    /// Certificates and keys, with the files of an unfinished renewal, such as `host.key.new`.
+    /// Lists the moves of certificates and keys, including the files of an unfinished renewal, such
+    /// as `host.key.new`.
     fn keys_of(&self, config: &Config) -> anyhow::Result<Vec<Move>> {
         let cluster = &config.cluster;
         for needed in [&cluster.ca, &cluster.certificate, &cluster.key] {
@@ -220,7 +221,8 @@ impl Installation {
         rustix::fs::syncfs(File::open(self.folder())?)?;
         fs::rename(&new, &self.configuration)
             .with_context(|| format!("write {}", self.configuration.display()))?;
-        // After the rename nothing may fail: the caller would remove what the configuration names.
+        // An error is ignored here. After an error the caller would remove the files that the
+        // renamed configuration already names.
         drop(StdDisk.sync_dir(self.folder()));
         self.open_folder_to(&owner);
         Ok(())
@@ -235,8 +237,9 @@ impl Installation {
         Ok(())
     }
 
-    /// A folder that `cluster init` made is root's alone. Folders with other names may hold more
-    /// than Palisade's files, and stay closed; `palisade check` reports that.
+    /// Lets the owner's group read the configuration's folder, which only root can read if `cluster
+    /// init` made it. A folder that is not named `palisade` may hold other files and stays closed;
+    /// `palisade check` reports that.
     fn open_folder_to(&self, owner: &Metadata) {
         let is_closed = |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
         if self.folder().ends_with("palisade") && self.folder().metadata().as_ref().is_ok_and(is_closed) {
@@ -262,12 +265,12 @@ impl Installation {
     }
 }
 
-fn unused<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<(), InstallError> {
+fn require_unused<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<(), InstallError> {
     let used = paths.into_iter().find(|path| path.symlink_metadata().is_ok());
     used.map_or(Ok(()), |path| Err(InstallError::Used(path.clone())))
 }
 
-/// Whether a directory is in the folder, and neither a link out of it nor a disk of its own.
+/// Whether `data` is really inside the folder: neither a link out of it nor a separate file system.
 fn is_inside(data: &Path, folder: &Path) -> bool {
     let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
     let is_below =
@@ -312,8 +315,8 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Gives a tree to `owner`, without following links. A folder comes after its contents, so its new
-/// owner cannot swap them meanwhile.
+/// Changes the owner of a tree, without following links. A folder is changed after its contents, so
+/// its new owner cannot swap them meanwhile.
 fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
     let found = path.symlink_metadata()?;
     if found.is_dir() {

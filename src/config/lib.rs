@@ -39,7 +39,7 @@ pub use self::validate::{engines_folder, load, parse};
 
 /// The name of the file with the API token of this machine's command line.
 pub const LOCAL_TOKEN: &str = "local-token";
-/// Why a host downloads no database.
+/// The error for a download of the country database while downloads are switched off.
 pub const URL_IS_EMPTY: &str = "downloads of the country database are off: geo.url is empty";
 /// The maximum length of a host's name, which must fit a label in the console and a certificate.
 const MAX_NAME_LENGTH: usize = 31;
@@ -51,7 +51,6 @@ pub struct Config {
     pub file: PathBuf,
     pub host: HostId,
     pub name: String,
-    /// The data directory.
     pub data: PathBuf,
     pub cluster: ClusterConfig,
     pub console: ConsoleConfig,
@@ -62,7 +61,7 @@ pub struct Config {
     pub firewall: FirewallConfig,
     /// The source of the country database.
     pub geo: GeoConfig,
-    /// The licence server.
+    /// The URL of the licence server.
     pub license_url: Option<String>,
     /// The folder of the engine service.
     pub engines: PathBuf,
@@ -112,7 +111,7 @@ pub struct SyslogConfig {
     /// The server's name or address, which its certificate must have.
     pub server: ServerName<'static>,
     pub port: u16,
-    /// The authorities that may have signed its certificate.
+    /// The file with the CAs that may have signed the server's certificate.
     pub ca: PathBuf,
     /// This host's certificate and key, for a server that asks for them.
     pub identity: Option<(PathBuf, PathBuf)>,
@@ -142,12 +141,12 @@ impl SelfTestConfig {
     }
 }
 
-/// What the sensor cannot know of a host's network by itself.
+/// Facts about the host's network that the sensor cannot find out by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NetworkHints {
     /// Networks in which no address is in use. A packet to them comes from a scanner.
     pub decoys: BTreeSet<IpNet>,
-    /// User names that no phone has. A request for one is a guess.
+    /// User names that no phone has. A request for one of them comes from an attacker who guesses.
     pub canary_users: Vec<String>,
     /// Ports on which SIP is expected over TCP only; `None`: the sensor's default.
     pub tcp_ports: Option<Vec<PortRange>>,
@@ -157,7 +156,7 @@ pub struct NetworkHints {
     pub tls_ports: Option<Vec<PortRange>>,
 }
 
-/// The cluster, as this host joins it.
+/// The cluster that this host belongs to, and the host's credentials in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterConfig {
     pub id: ClusterId,
@@ -165,15 +164,15 @@ pub struct ClusterConfig {
     pub listen: SocketAddr,
     /// The other addresses of the machine at which the host listens for peers, on the same port.
     pub further_addresses: FurtherAddresses,
-    /// Every host of the cluster, this one too.
+    /// Every host of the cluster, including this one.
     pub hosts: BTreeMap<HostId, HostConfig>,
-    /// The cluster's certificate authority.
+    /// The certificate of the cluster's CA.
     pub ca: PathBuf,
     /// This host's certificate.
     pub certificate: PathBuf,
     /// This host's private key.
     pub key: PathBuf,
-    /// The authority's private key. Hosts that may vote have it, so that any leader can sign.
+    /// The CA's private key. Hosts that may vote have it, so that any leader can sign certificates.
     pub ca_key: PathBuf,
     /// The members before the first entry of the log, on a host that joined later. With `None`,
     /// they follow from `hosts`.
@@ -207,7 +206,7 @@ pub enum FurtherAddresses {
 
 impl FurtherAddresses {
     /// The default for a host at this address. A cluster on loopback addresses is meant to stay
-    /// inside its machine.
+    /// inside its machine, so it uses no further addresses.
     const fn usual_at(address: IpAddr) -> Self {
         if address.is_loopback() { Self::Off } else { Self::Private }
     }
@@ -274,14 +273,15 @@ pub enum SensorConfig {
     Devices(Vec<String>),
     /// A capture file, or a FIFO to which another program writes a capture.
     Playback(PathBuf),
-    /// No sensor on this host.
+    /// This host has no sensor.
     Off,
 }
 
-/// Where telephone systems mirror, over HEP version 3, the messages that are encrypted on the wire.
+/// The listener to which telephone systems mirror, over HEP version 3, the SIP messages that are
+/// encrypted on the wire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HepConfig {
-    /// Where to listen, over UDP.
+    /// The UDP address to listen at.
     pub listen: SocketAddr,
     /// The key that each HEP packet must carry; `None` is allowed only on a loopback address.
     pub key: Option<SharedKey>,
@@ -309,13 +309,13 @@ pub struct FirewallConfig {
     /// Packets are dropped at the ingress of these devices. If there are none, they are dropped at
     /// prerouting, before connection tracking.
     pub devices: Vec<String>,
-    /// Name of Palisade's own table.
+    /// The name of Palisade's own nftables table.
     pub table: String,
-    /// Whether the kernel is touched at all.
+    /// Whether the host changes the kernel's firewall at all.
     pub enabled: bool,
     /// Whether an XDP program drops on these devices before nftables does.
     pub fast_path: UseFastPath,
-    /// What becomes of blocks when the host stops.
+    /// What happens to blocks when the host stops.
     pub on_stop: OnStop,
     /// Networks that this host never drops, whatever the log says.
     pub never_block: BTreeSet<IpNet>,
@@ -326,13 +326,13 @@ pub struct FirewallConfig {
 /// What happens to blocks at an orderly stop of the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnStop {
-    /// They stay in the kernel and end on time: fail closed.
+    /// Blocks stay in the kernel until they expire (fail closed).
     Keep,
-    /// The kernel drops nothing any more: fail open.
+    /// The kernel stops dropping packets (fail open).
     Open,
 }
 
-/// A configuration that cannot be used.
+/// Why a configuration cannot be used.
 #[derive(Debug, Error)]
 pub enum ConfigError {
     /// The file is not text in a known encoding.
@@ -364,7 +364,7 @@ pub enum ConfigError {
     #[error("configuration {}, line {line}: {reason}", path.display())]
     Syntax {
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, counted from 1.
         line: usize,
         reason: String,
     },
@@ -372,7 +372,7 @@ pub enum ConfigError {
     #[error("configuration {}, line {line}: {key}: {reason}", path.display())]
     Value {
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, counted from 1.
         line: usize,
         key: &'static str,
         /// What is wrong and what to do.
@@ -387,7 +387,7 @@ pub fn is_name(name: &str) -> bool {
     (1..=MAX_NAME_LENGTH).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(usable)
 }
 
-/// A Linux interface name: 1 to 15 bytes without slash, white space or quotes.
+/// Whether this is a Linux interface name: 1 to 15 bytes without slash, white space or quotes.
 pub fn is_device(name: &str) -> bool {
     let usable = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:@".contains(&byte);
     (1..=15).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(usable)

@@ -1,4 +1,4 @@
-//! What `firewall.never_block` may name.
+//! Validates the items of `firewall.never_block`: networks, addresses and host names.
 
 use std::net::IpAddr;
 

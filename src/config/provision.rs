@@ -25,7 +25,7 @@ use crate::{ClusterConfig, is_device, is_name};
 
 /// Name of a host's configuration file.
 pub const CONFIGURATION: &str = "palisade.toml";
-/// Years for which an authority is valid.
+/// Years for which a CA certificate is valid.
 const VALID_YEARS: u32 = 10;
 /// Days for which the certificates of a cluster's first hosts are valid: the most that all browsers
 /// accept.
@@ -40,30 +40,27 @@ const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 /// A certificate is valid from this long before it was made, for hosts whose clocks are behind.
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(60 * 60);
 
-/// A cluster to create.
 #[derive(Debug, Clone)]
 pub struct NewCluster {
-    /// Its random id, chosen by the caller.
+    /// The cluster's random id, chosen by the caller.
     pub id: ClusterId,
-    /// Its hosts, numbered from 1 in this order.
+    /// The hosts, which are numbered from 1 in this order.
     pub hosts: Vec<NewHost>,
 }
 
-/// A host to create.
 #[derive(Debug, Clone)]
 pub struct NewHost {
     pub name: String,
-    /// Where the other hosts connect to it.
+    /// The address at which the other hosts connect to this one.
     pub address: SocketAddr,
-    /// Where its console listens.
+    /// The address at which the console listens.
     pub console: SocketAddr,
     /// Whether the console uses plain HTTP; on loopback only.
     pub plain_console: bool,
     /// Devices on which to capture and drop packets.
     pub devices: Vec<String>,
-    /// A capture to play back instead.
+    /// A capture file to play back instead of capturing on `devices`.
     pub playback: Option<PathBuf>,
-    /// Whether it may change the kernel's firewall.
     pub firewall: FirewallSwitch,
 }
 
@@ -92,7 +89,7 @@ pub enum ProvisionError {
         /// What is wrong and what to do.
         reason: String,
     },
-    /// The folder has a cluster or a host already.
+    /// The folder already has a cluster or a host.
     #[error(
         "{} exists already, from a cluster or host that was set up before; choose an empty folder, because an id and its \
          data are never used again",
@@ -121,12 +118,12 @@ pub enum ProvisionError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Provisioned {
     pub host: HostId,
-    /// Its configuration file.
+    /// The host's configuration file.
     pub configuration: PathBuf,
 }
 
-/// Writes one folder per host below `out`, and the authority's key beside them. Refuses to
-/// overwrite anything.
+/// Writes one folder per host below `out`, and the CA's key beside them. Refuses to overwrite
+/// anything.
 pub fn provision(cluster: &NewCluster, out: &Path) -> Result<Vec<Provisioned>, ProvisionError> {
     check_hosts(&cluster.hosts)?;
     let key = out.join("ca.key");
@@ -164,7 +161,7 @@ pub struct Joined {
     pub host: HostId,
     /// The hosts of the cluster, including this one.
     pub members: Vec<(HostId, String, SocketAddr)>,
-    /// The members before the first entry of the log; `None` for a host that begins it.
+    /// The members before the first entry of the log; `None` for a host that founds the cluster.
     pub first_members: Option<ConfState>,
 }
 
@@ -173,12 +170,11 @@ pub struct Joined {
 pub struct Credentials {
     pub certificate_pem: Vec<u8>,
     pub key_pem: String,
-    /// The authorities.
+    /// The CA certificates.
     pub ca_pem: Vec<u8>,
 }
 
-/// Creates an authority for a cluster of one host, and the host's certificate. Never overwrites a
-/// file.
+/// Creates a CA for a cluster of one host, and the host's certificate. Never overwrites a file.
 pub fn provision_alone(
     cluster: &NewCluster,
     id: HostId,
@@ -269,22 +265,23 @@ pub struct Authority {
     key_pem: String,
 }
 
-/// The next authority.
+/// A new CA that is to replace the current one.
 pub struct Successor {
-    /// Its certificate (DER), signed by the authority before it, so that hosts that trust only that
-    /// one accept it.
+    /// The new CA's certificate (DER). The previous CA signs it, so that hosts that trust only the
+    /// previous CA accept it.
     pub certificate: Vec<u8>,
     pub key_pem: String,
 }
 
-/// SHA-256 of the public half of an authority's key (its SubjectPublicKeyInfo, DER).
+/// SHA-256 of a CA's public key (its SubjectPublicKeyInfo, DER).
 pub fn key_hash(key_pem: &str) -> Result<[u8; 32], ProvisionError> {
     let failed = |source| ProvisionError::Certificate { subject: "an authority".to_owned(), source };
     let key = KeyPair::from_pem(key_pem).map_err(failed)?;
     Ok(Sha256::digest(key.subject_public_key_info()).into())
 }
 
-/// The public key in a certificate request: P-256, uncompressed. The caller has checked its owner.
+/// The public key in a certificate request: P-256, uncompressed. The caller has checked that the
+/// requester owns it.
 struct PublicKey<'a>(&'a [u8]);
 
 impl PublicKeyData for PublicKey<'_> {
@@ -306,12 +303,12 @@ pub struct Subject {
     pub addresses: Vec<IpAddr>,
 }
 
-/// The name of a cluster's authority.
+/// The name of a cluster's CA.
 fn authority_name(cluster: ClusterId) -> String {
     format!("Palisade cluster {cluster}")
 }
 
-/// The parameters of an authority's certificate, except its validity.
+/// The parameters of a CA certificate, except its validity period.
 fn authority_params(cluster: ClusterId) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, authority_name(cluster));
@@ -321,7 +318,7 @@ fn authority_params(cluster: ClusterId) -> CertificateParams {
 }
 
 impl Authority {
-    /// Loads the authority of an existing cluster.
+    /// Loads the CA of an existing cluster.
     pub fn load(
         cluster: ClusterId,
         certificate_pem: String,
@@ -332,7 +329,7 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(authority_params(cluster), key), certificate_pem, key_pem })
     }
 
-    /// Creates the next authority, valid for [`VALID_YEARS`] from now.
+    /// Creates the CA that replaces this one, valid for [`VALID_YEARS`] from now.
     pub fn make_successor(&self, cluster: ClusterId, now: Timestamp) -> Result<Successor, ProvisionError> {
         let failed = |source| ProvisionError::Certificate { subject: authority_name(cluster), source };
         let key = KeyPair::generate().map_err(failed)?;
@@ -346,8 +343,8 @@ impl Authority {
         Ok(Successor { certificate: certificate.der().to_vec(), key_pem: key.serialize_pem() })
     }
 
-    /// Signs a host's public key for [`VALID_DAYS`]. The current time is between `earliest` and
-    /// `latest`.
+    /// Issues a host certificate that is valid for [`VALID_DAYS`]. `earliest` and `latest` are the
+    /// bounds of the current time: the validity begins before the first and counts from the second.
     pub fn sign(
         &self,
         subject: &Subject,
@@ -364,7 +361,8 @@ impl Authority {
         Ok(params.signed_by(&PublicKey(public_key), &self.issuer).map_err(failed)?.pem())
     }
 
-    /// Certificate and key of a cluster's first authority. The tests of renewals begin with it.
+    /// Creates the certificate and key of a cluster's first CA. The tests of renewals begin with
+    /// it.
     pub fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
         let made = Self::new(&NewCluster { id: cluster, hosts: Vec::new() })?;
         Ok((made.certificate_pem, made.key_pem))
@@ -402,7 +400,8 @@ impl Authority {
     }
 }
 
-/// Makes a first certificate valid from [`FIRST_AGE`] ago, for this long.
+/// Sets the validity of a first certificate: it begins [`FIRST_AGE`] ago and has the length
+/// `lasts`.
 fn backdate(params: &mut CertificateParams, lasts: Duration) {
     params.not_before =
         rcgen::date_time_ymd(1970, 1, 1) + system::now().before(FIRST_AGE).since(Timestamp::ZERO);

@@ -32,8 +32,8 @@ struct ClusterSection {
     ca_key: Option<Spanned<String>>,
 }
 
-/// Names the engine service's folder, which otherwise follows from the data directory; `None` if
-/// the text has a form of the section `vps` that takes no further key.
+/// Adds the engine service's folder to the configuration, which otherwise derives it from the data
+/// directory. `None` if the section `vps` is written in a form to which no key can be added.
 pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
     let line = format!("engines = {}\n", quoted(folder.to_str()?));
     let is_header =
@@ -45,13 +45,13 @@ pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
     forms.into_iter().find(|form: &String| form != text && toml::from_str::<toml::Table>(form).is_ok())
 }
 
-/// A configuration that cannot be changed.
+/// Why a configuration cannot be rewritten.
 #[derive(Debug, Error)]
 pub enum RewriteError {
     /// The text is not a valid configuration.
     #[error("read the configuration's places")]
     Syntax(#[from] toml::de::Error),
-    /// A path has no last part that could get another name.
+    /// A path has no final component that could be renamed.
     #[error("{key} = {path:?} names no file or folder that could get another name: write it out")]
     Path {
         key: &'static str,
@@ -59,8 +59,8 @@ pub enum RewriteError {
     },
 }
 
-/// The same configuration for another cluster. The names of the data directory, of both
-/// certificates and of both keys end with `mark`.
+/// Rewrites the configuration for another cluster. `mark` is appended to the names of the data
+/// directory, of both certificates and of both keys.
 pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result<String, RewriteError> {
     let File { host, cluster: section } = toml::from_str(text)?;
     let ClusterSection { id, ca, certificate, key, ca_key } = section;
@@ -82,7 +82,8 @@ pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result
     Ok(replaced(text, changes))
 }
 
-/// The same configuration with another data directory, and with [`KEY_FILES`] in the folder `keys`.
+/// Rewrites the configuration to use another data directory, and the [`KEY_FILES`] in the folder
+/// `keys`.
 pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
     let File { host, cluster } = toml::from_str(text)?;
     let path = |path: &Path| {

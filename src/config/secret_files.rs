@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use crate::{Config, ConsoleSecurity};
 
-/// The folder of a data directory with the keys of users' secrets.
+/// The folder in a data directory that holds the keys of users' secrets.
 pub const SECRET_KEYS: &str = "secrets";
 /// The entries of a data directory that hold tokens, keys and the cluster's data.
 const IN_DATA: [&str; 8] = [
@@ -18,7 +18,7 @@ const IN_DATA: [&str; 8] = [
     "projections.sled",
     SECRET_KEYS,
 ];
-/// The mode bits of group and others. The next constant has only their write bits.
+/// All permission bits of group and others.
 const ANY: u32 = 0o077;
 const WRITE: u32 = 0o022;
 
@@ -48,7 +48,7 @@ impl SecretFiles {
         Self(secret.into_iter().map(|path| (path, ANY)).chain(trusted).collect())
     }
 
-    /// Names the exposed files, with the remedy; `None` if there are none.
+    /// Returns a message that names the exposed files and the remedy; `None` if there are none.
     pub fn exposed(&self) -> Option<String> {
         let exposed = self.0.iter().filter(|(path, forbidden)| {
             path.metadata().is_ok_and(|found| found.permissions().mode() & forbidden != 0)

@@ -6,14 +6,14 @@ use std::path::Path;
 
 pub use actuators::text_file::{decode, read, read_pem, read_unpacked, stream};
 
-/// The text of a TOML file.
+/// Reads a TOML file as text.
 pub fn read_toml(path: &Path) -> io::Result<String> {
     let text = read(path)?;
     look_alike(&text).map_or(Ok(text), |reason| Err(io::Error::new(ErrorKind::InvalidData, reason)))
 }
 
-/// The cause, if a line cannot be parsed and has a character that only looks right, as after a copy
-/// from a web page. The parser would blame what the reader sees as correct.
+/// Explains a line that cannot be parsed because of a look-alike character, as after a copy from a
+/// web page. The parser's own error would blame text that looks correct to the user.
 fn look_alike(text: &str) -> Option<String> {
     let at = Some(text).filter(|text| !text.is_ascii())?.parse::<toml::Table>().err()?.span()?.start;
     let place = text.get(..at)?.matches('\n').count();

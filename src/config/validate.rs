@@ -32,8 +32,8 @@ use super::{
 };
 use crate::never_block;
 
-/// The minimum number of entries in a chapter. Its cut, its seal, a witness for each host, a
-/// roll-up and an erasure are entries too.
+/// The minimum number of entries in a chapter of the log. The chapter's own bookkeeping needs
+/// entries too: its cut, its seal, a signature by each host, a roll-up and an erasure.
 const MIN_CHAPTER_ENTRIES: u64 = 64;
 /// The maximum number of canary users. Attackers try the same few hundred names.
 const MAX_CANARIES: usize = 64;
@@ -59,7 +59,7 @@ pub fn load(path: &Path) -> Result<Config, ConfigError> {
     parse(path, &text)
 }
 
-/// The engine service's folder, also from a file with mistakes in other lines.
+/// Reads the engine service's folder from a configuration file, even if other lines have mistakes.
 pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
     load(path).map(|config| config.engines).or_else(|error| {
         let text = crate::text_file::read_toml(path).unwrap_or_default();
@@ -365,7 +365,8 @@ impl Context<'_> {
         Err(self.refuse(name, key.span(), reason))
     }
 
-    /// Errors name only the line, since a user may have put the secret on either side of the `=`.
+    /// Validates the keys of feeds. Errors name only the line, since a user may have put the secret
+    /// on either side of the `=`.
     fn feed_keys(
         &self,
         keys: &BTreeMap<String, Spanned<toml::Value>>,

@@ -1,7 +1,8 @@
 //! Applies committed entries: decodes them, folds them into the models, and turns them into changes
 //! of the firewall plan.
 //!
-//! The only place that evolves the committed models. The match on events is in the projections.
+//! Only this module changes the committed models. The code for each kind of event is in the package
+//! `projections`.
 
 use std::sync::PoisonError;
 
@@ -25,7 +26,8 @@ impl Node {
         self.apply(upto, usize::MAX, outputs);
     }
 
-    /// Handles a new commit index. The entries are folded at once, or after those of a snapshot.
+    /// Handles a new commit index. The entries are folded at once, unless a snapshot is still being
+    /// folded; then they follow it.
     pub(super) fn committed(&mut self, upto: LogIndex, outputs: &mut Vec<Output>) {
         match self.behind {
             Some(behind) => self.behind = Some(behind.max(upto)),
@@ -40,7 +42,7 @@ impl Node {
         }
     }
 
-    /// Folds one piece of a snapshot at the end of an iteration, so that other inputs are handled
+    /// Folds one chunk of a snapshot at the end of an iteration, so that other inputs are handled
     /// in between.
     pub(super) fn fold_piece(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.behind {
@@ -82,7 +84,8 @@ impl Node {
         }
     }
 
-    /// Does what has waited for the models to advance.
+    /// Runs the steps that wait for folded entries: reports the applied index and the members, and
+    /// answers commands and reads.
     pub(super) fn note_applied(&mut self, outputs: &mut Vec<Output>) {
         outputs.push(Output::Applied { index: self.applied });
         self.report_members(outputs);
@@ -102,7 +105,8 @@ impl Node {
             .entries(from, upto.next(), READ_BYTES)
             .map_err(|source| HaltReason::Unreadable { from, source })?;
         for entry in entries {
-            // Consensus's own entries (a new leader's first, membership) carry no events.
+            // Entries that consensus writes itself (a new leader's first entry, membership changes)
+            // carry no events.
             if let Some(envelope) = self.envelope_of(&entry)? {
                 changes.merge(self.apply_envelope(entry.index, &envelope));
             }
@@ -144,8 +148,8 @@ impl Node {
         firewall::changes_of(envelope, &self.model, self.identity.host)
     }
 
-    /// The entry at this position is committed. A command that waits for it under another term was
-    /// replaced.
+    /// Answers the commands that wait for the entry at `index`, which is now committed. A command
+    /// that was proposed there in another term has been overwritten.
     fn answer_waiting(&mut self, index: LogIndex, term: Term, outputs: &mut Vec<Output>) {
         for (expected, requester) in self.waiting.remove(&index).unwrap_or_default() {
             let outcome = if expected == term { Outcome::Committed { index } } else { Outcome::Unknown };
@@ -185,8 +189,8 @@ fn log_fact(event: &Event) {
         );
     }
     if let Event::Denylist(change) = event {
-        // Only at the debug level: the addresses may be customers', and the text log is less
-        // protected than the cluster's log.
+        // This is logged only at the debug level: the addresses may be customers', and the text log
+        // is less protected than the cluster's log.
         tracing::debug!(change = ?change, "address list changed");
     }
 }

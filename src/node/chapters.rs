@@ -52,12 +52,12 @@ const COUNT_AGAIN: Duration = Duration::from_secs(10);
 /// When chapters are cut, and how much of the log is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChapterSettings {
-    /// When the leader cuts.
+    /// The limits at which the leader cuts (ends) a chapter.
     pub limits: ChapterLimits,
-    /// Entries that the log keeps although chapters have them, so that a host that lags a little
-    /// needs no chapter.
+    /// How many entries stay in the log after they are sealed in chapters, so that a host that lags
+    /// a little need not fetch a chapter.
     pub keep_entries: u64,
-    /// The same limit in bytes. The smaller of both applies.
+    /// The limit of `keep_entries` in bytes. The smaller of the two applies.
     pub keep_bytes: u64,
     /// How long attack data is kept.
     pub retention: Duration,
@@ -79,39 +79,39 @@ impl Default for ChapterSettings {
     }
 }
 
-/// A chapter to be sealed.
+/// A request to seal a chapter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealOrder {
     pub chapter: ChapterNumber,
-    /// Its first entry.
+    /// The chapter's first entry.
     pub first: LogIndex,
-    /// Its last entry, which is committed.
+    /// The chapter's last entry, which is committed.
     pub last: LogIndex,
-    /// The seal before; `None` before the first.
+    /// The previous chapter's seal; `None` for the first chapter.
     pub previous: Option<Seal>,
 }
 
-/// A chapter whose attacks are to be counted.
+/// A request to count the attacks in a chapter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CountOrder {
     pub chapter: ChapterNumber,
-    /// Its first entry.
+    /// The chapter's first entry.
     pub first: LogIndex,
-    /// Its last entry.
+    /// The chapter's last entry.
     pub last: LogIndex,
 }
 
-/// Chapters whose attack data is to be erased.
+/// A request to erase the attack data of old chapters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EraseOrder {
     /// The last chapter to erase.
     pub upto: ChapterNumber,
-    /// Whether the expiring events that earlier versions wrote go too.
+    /// Whether the expiring events that earlier versions wrote are erased too.
     pub covers_old_events: bool,
 }
 
 impl EraseOrder {
-    /// Erases, and returns the number of chapters that still had attack data.
+    /// Erases the attack data, and returns the number of chapters that still had some.
     pub fn carry_out<D: Disk>(self, disk: &D, data: &Path) -> Result<u64, ChapterError> {
         let erased = chapter::erase(disk, data, self.upto)?;
         if self.covers_old_events {
@@ -121,9 +121,9 @@ impl EraseOrder {
     }
 }
 
-/// The next step of erasing what is too old.
+/// The next step of erasing expired attack data.
 enum Retention {
-    /// Keep the counts of this chapter's attacks.
+    /// Write the counts of this chapter's attacks to the log, so that they survive the erasure.
     RollUp(ChapterNumber),
     /// Erase up to this chapter.
     Cut(ChapterNumber),
@@ -134,9 +134,9 @@ enum Retention {
 pub(super) struct ChapterTracker {
     settings: ChapterSettings,
     key: Option<WitnessKey>,
-    /// The seals of the chapters that are here, from the first on.
+    /// The seals of the chapters on this host, from the first on.
     seals: Vec<Seal>,
-    /// How many of them the log has sealed with the same hash.
+    /// How many of `seals` have been found to match the hashes in the log.
     compared: usize,
     /// The chapter that is being sealed.
     ordered: Option<ChapterNumber>,
@@ -146,7 +146,7 @@ pub(super) struct ChapterTracker {
     erased: Option<EraseOrder>,
     /// Whether chapters have been fetched since the last erasure, so that it must be repeated.
     must_erase_again: bool,
-    /// The entry of the newest retention cut.
+    /// The entry of the newest retention cut, which orders old attack data to be erased.
     retention_cut: LogIndex,
     /// The log's beginning, as last reported to consensus.
     base: LogPosition,
@@ -154,9 +154,9 @@ pub(super) struct ChapterTracker {
     told: usize,
     /// When this host may submit its next signature, key or hash.
     submit_after: Duration,
-    /// The chapter whose attacks are counted, and their counts once they are here.
+    /// The chapter whose attacks are being counted, and the counts once they have arrived.
     counting: Option<(ChapterNumber, Option<Vec<AttackCount>>)>,
-    /// When a chapter may be counted that could not be read.
+    /// When counting may be retried after a chapter could not be read.
     count_after: Duration,
 }
 
@@ -165,7 +165,7 @@ impl ChapterTracker {
         &self.settings
     }
 
-    /// The seals that are the same here and in the log.
+    /// This host's seals that have been found to match the log.
     pub(super) fn compared(&self) -> &[Seal] {
         self.seals.get(..self.compared).unwrap_or_default()
     }
@@ -188,12 +188,12 @@ impl ChapterTracker {
         if *counted == chapter { counts.as_ref() } else { None }
     }
 
-    /// Starts with this many bytes that were already folded after the last cut.
+    /// Sets the size of the entries that were already folded after the last cut.
     pub(super) fn begin_with(&mut self, open_bytes: u64) {
         self.open_bytes = open_bytes;
     }
 
-    /// Counts a folded entry.
+    /// Adds a folded entry to the size of the open chapter.
     pub(super) fn note_entry(&mut self, bytes: usize) {
         self.open_bytes = self.open_bytes.saturating_add(bytes as u64);
     }
@@ -230,7 +230,8 @@ impl ChapterTracker {
         }
     }
 
-    /// Where the log may begin: enough entries stay for hosts that lag, and none with erased data.
+    /// The position after which the log may begin. Enough entries stay for hosts that lag, but none
+    /// with erased data.
     fn new_base(&self, erased: LogIndex, applied: LogIndex) -> LogPosition {
         let compared = self.compared();
         let newest = compared.last().map_or(LogIndex::default(), |seal| seal.last.index);
@@ -262,15 +263,15 @@ impl ChapterTracker {
     }
 }
 
-/// The snapshot that replaces the log up to the newest of these chapters; for a log that no longer
-/// begins with its first entry.
+/// The snapshot that replaces the log up to the newest of these chapters. A log needs one once its
+/// beginning has been removed.
 pub fn snapshot_of(seals: &[Seal]) -> Option<SnapshotPoint> {
     let newest = seals.last()?;
     let manifest: Vec<u8> = seals.iter().flat_map(Seal::hash).collect();
     Some(SnapshotPoint { at: newest.last, conf_state: newest.members.clone(), manifest: manifest.into() })
 }
 
-/// The seals' hashes in a manifest.
+/// Parses a snapshot's manifest into the hashes of its seals.
 pub(super) fn read_manifest(manifest: &[u8]) -> Option<Vec<Hash>> {
     let (hashes, []) = manifest.as_chunks::<32>() else { return None };
     Some(hashes.to_vec())
@@ -333,7 +334,7 @@ impl Node {
         self.drive(CoreInput::Fetched { index }, now, outputs);
     }
 
-    /// Continues the log after the fetched chapters. Their entries are folded one piece in each
+    /// Continues the log after the fetched chapters. Their entries are folded one chunk in each
     /// iteration.
     pub(super) fn begin_after(&mut self, at: LogPosition) {
         self.tracker.base = at;
@@ -353,8 +354,8 @@ impl Node {
         self.shorten(now, outputs);
     }
 
-    /// Whether chapters are maintained now. A model that is folded half-way refers to chapters
-    /// before the log's beginning.
+    /// Whether chapters can be maintained now. They cannot while the model is folded only half-way,
+    /// since it then refers to chapters before the log's beginning.
     pub(super) fn keeps_chapters(&self) -> bool {
         self.tracker.key.is_some() && !self.is_halted && self.behind.is_none()
     }
@@ -400,7 +401,8 @@ impl Node {
             && (std::mem::take(&mut self.tracker.must_erase_again) || self.tracker.erased < Some(order))
         {
             if self.tracker.erased.is_none() {
-                // For a retention cut before this start, it is unknown which data is left.
+                // If the retention cut was made before this start, it is unknown which data is
+                // left.
                 self.tracker.retention_cut = self.tracker.retention_cut.max(self.applied);
             }
             self.tracker.erased = Some(order);
@@ -408,7 +410,7 @@ impl Node {
         }
     }
 
-    /// Reports to consensus where its log may begin, and then to the writer.
+    /// Shortens the log: reports its new beginning to consensus, and then to the writer.
     fn shorten(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let erased = self.model.chapters().erased_upto().map_or(LogIndex::default(), |(_, last)| last);
         let base = self.tracker.new_base(erased, self.applied);
@@ -423,7 +425,7 @@ impl Node {
         outputs.push(Output::Retire { below: base.index.next(), erased });
     }
 
-    /// What the leader does for the chapters.
+    /// The commands that the leader should issue now to cut, seal, roll up or erase chapters.
     pub(super) fn chapter_commands(&self, speculation: &Model, now: Now) -> Vec<CommandBody> {
         let tracker = &self.tracker;
         if tracker.key.is_none() {
@@ -475,7 +477,8 @@ impl Node {
         last.map(Retention::Cut)
     }
 
-    /// The chapter whose attacks this leader must have counted next, if that is not under way.
+    /// The chapter whose attacks this leader must count next; `None` if there is none, or the count
+    /// is under way.
     pub(super) fn due_count(&self, speculation: &Model, now: Now) -> Option<CountOrder> {
         let tracker = &self.tracker;
         let Some(Retention::RollUp(chapter)) = self.retention(speculation, now.wall) else { return None };
@@ -494,7 +497,8 @@ impl Node {
         outputs.push(Output::Count(order));
     }
 
-    /// Takes the counts of a chapter's attacks; `None` if the chapter could not be read.
+    /// Stores the counts of a chapter's attacks; `counts` is `None` if the chapter could not be
+    /// read.
     pub(super) fn counted(&mut self, chapter: ChapterNumber, counts: Option<Vec<AttackCount>>, now: Now) {
         let tracker = &mut self.tracker;
         if tracker.counting.as_ref().is_none_or(|(counted, _)| *counted != chapter) {

@@ -23,7 +23,6 @@ use crate::{
     ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
 };
 
-/// An input of the node.
 #[derive(Debug)]
 pub enum Input {
     Tick,
@@ -41,11 +40,11 @@ pub enum Input {
     Removed {
         by: HostId,
     },
-    /// A peer says that the cluster knows this host with another incarnation.
+    /// A peer reports that the cluster knows this host with another incarnation (data directory).
     IncarnationMismatch {
         by: HostId,
     },
-    /// A peer says that another machine has this host's identity.
+    /// A peer reports that another machine has this host's identity.
     Twin {
         by: HostId,
         /// The peer's evidence.
@@ -61,7 +60,7 @@ pub enum Input {
     },
     /// An observation by a sensor of this host.
     Observe(Observation),
-    /// An answer of the spool.
+    /// An answer of the spool, which keeps observations on disk until the log has them.
     Spooled(Spooled),
     /// The writer has made this request and all earlier ones durable.
     Persisted {
@@ -74,7 +73,7 @@ pub enum Input {
         /// The host's panic-open switch, which only the host itself knows.
         panic_open: Option<Switch>,
     },
-    /// Asks for the whole plan; answered by [`Output::Plan`].
+    /// Asks for the whole firewall plan; answered by [`Output::Plan`].
     Plan,
     /// Asks for the state hash; answered by [`Output::StateHash`].
     StateHash {
@@ -86,8 +85,8 @@ pub enum Input {
     },
     /// Projections that were rebuilt beside the served ones; answered by [`Output::Handover`].
     Folded(Box<Folded>),
-    /// Asks to read everything that was acknowledged before now; answered by [`Output::ReadReady`]
-    /// or [`Output::ReadRefused`].
+    /// Asks for a linearizable read, which sees everything that was acknowledged before now;
+    /// answered by [`Output::ReadReady`] or [`Output::ReadRefused`].
     Read {
         ticket: Ticket,
     },
@@ -102,11 +101,12 @@ pub enum Input {
         /// How many attacks each host saw on each day; `None` if the chapter cannot be read now.
         counts: Option<Vec<AttackCount>>,
     },
-    /// All chapters that [`Output::Fetch`] named are here, compared with their seals and durable.
+    /// All chapters that [`Output::Fetch`] named are on this host, verified against their seals and
+    /// durable.
     Fetched {
         /// The snapshot's index.
         index: LogIndex,
-        /// The seals of all chapters that are here now, from the first on.
+        /// The seals of all chapters that this host now has, from the first on.
         seals: Vec<Seal>,
         /// A saved state at or before the snapshot's index, from which this host can continue.
         state: Option<Box<Folded>>,
@@ -135,9 +135,9 @@ pub enum Output {
         to: HostId,
         message: PeerMessage,
     },
-    /// Pass to the log's writer.
+    /// Pass this request to the log's writer.
     Persist(PersistRequest),
-    /// Append to the spool; answered by [`Spooled::Durable`].
+    /// Append this record to the spool; answered by [`Spooled::Durable`].
     Spool(SpoolRecord),
     /// The log has this host's observations up to this number, so the spool may remove them.
     SpoolTaken {
@@ -145,7 +145,7 @@ pub enum Output {
     },
     /// Read the spool; answered by [`Spooled::Read`].
     ReadSpool {
-        /// From this number on.
+        /// The number of the first record to read.
         from: OriginSequence,
         /// The maximum number of records.
         most: usize,
@@ -167,13 +167,12 @@ pub enum Output {
         /// The last entry that the changes come from.
         upto: LogIndex,
     },
-    /// The log did not confirm this host's provisional block.
+    /// Lift this host's provisional block of a source, because the log did not confirm it.
     LiftProvisional {
         source: std::net::IpAddr,
     },
-    /// The whole desired kernel contents.
+    /// The whole desired contents of the kernel's firewall.
     Plan {
-        /// What the kernel should hold.
         plan: FirewallPlan,
         /// The last entry that the plan includes.
         upto: LogIndex,
@@ -207,22 +206,22 @@ pub enum Output {
     },
     /// The members of the cluster have changed. Connect only to these hosts.
     Members(Members),
-    /// The authorities in the log have changed. Trust these.
+    /// The CAs in the log have changed. Trust these from now on.
     Trust(Trust),
     /// Seal this chapter in the background ([`crate::seal::seal`]), then send [`Input::Sealed`].
-    /// Asked for one at a time, and again after a start.
+    /// The node requests one chapter at a time, and repeats the request after a restart.
     Seal(SealOrder),
     /// Count this chapter's attacks in the background ([`crate::seal::count`]), then send
     /// [`Input::Counted`].
     Count(CountOrder),
-    /// Erase the attack data of all chapters up to this one ([`EraseOrder::carry_out`]). There
-    /// is no answer; after a start it is asked for again.
+    /// Erase the attack data of all chapters up to this one ([`EraseOrder::carry_out`]). There is
+    /// no answer. The node repeats the request after a restart.
     Erase(EraseOrder),
-    /// The log may begin later. Its writer removes the files whose entries are all below `below`,
-    /// and starts a new file if the current one began before `erased` (`Wal::leave_behind`, then
-    /// `Wal::retire`).
+    /// Remove the beginning of the log. The writer removes the files whose entries are all below
+    /// `below`, and starts a new file if the current one began before `erased`
+    /// (`Wal::leave_behind`, then `Wal::retire`).
     Retire {
-        /// Entries below this are in chapters, durably.
+        /// Entries below this index are stored durably in chapters.
         below: LogIndex,
         /// The last entry whose attack data is erased.
         erased: LogIndex,
@@ -232,7 +231,8 @@ pub enum Output {
     Fetch(FetchOrder),
     /// Work on saved states or old chapters in the background.
     Housekeeping(Housekeeping),
-    /// This host's saved state of this chapter differs from another host's; `None`: no longer.
+    /// This host's saved state of this chapter differs from another host's; `None` once the
+    /// difference is resolved.
     Disputed(Option<ChapterNumber>),
     /// Continuing would break a guarantee. Log the reason and end the process.
     Halt(HaltReason),
@@ -259,7 +259,8 @@ pub enum Outcome {
 /// Why a host must stop.
 #[derive(Debug, Error)]
 pub enum HaltReason {
-    /// A committed record is unreadable: skipping it would fork the state.
+    /// A committed entry cannot be decoded. Skipping it would make this host's state differ from
+    /// the others'.
     #[error(
         "decode committed entry {index}: this palisade is older than what wrote it, or the log is damaged"
     )]
@@ -299,13 +300,14 @@ pub enum HaltReason {
         "host {by} says that the cluster knows this host with another data directory: this one was created again under its old id, and acknowledged entries were lost. Remove the id from the cluster and let the machine join again, into an empty folder"
     )]
     IncarnationMismatch {
-        /// The peer that reports it.
+        /// The peer that reports the mismatch.
         by: HostId,
     },
-    /// Two machines with one id could vote twice in a term.
+    /// Another machine has this host's identity. Two machines with one id could vote twice in a
+    /// term.
     #[error("two machines have this host's identity, says host {by}: {sign}")]
     Twin {
-        /// The peer that reports it.
+        /// The peer that reports the other machine.
         by: HostId,
         /// The peer's evidence.
         sign: TwinSign,

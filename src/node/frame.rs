@@ -26,7 +26,7 @@ pub enum Handover {
         /// The projections that were served before, at the same entry.
         old: Box<Folded>,
     },
-    /// The rebuilt projections lag too much. Fold them at least up to `applied`.
+    /// The rebuilt projections lag too much. The caller must fold them at least up to `applied`.
     TooFarBehind {
         applied: LogIndex,
         /// The offered projections, which are returned.

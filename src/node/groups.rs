@@ -8,15 +8,17 @@ use super::{Node, Now, Output};
 
 /// The maximum number of decisions that are held for the next group. More are proposed at once.
 const MAX_GATHERED: usize = 4_096;
-/// With this many uncommitted entries a leader is busy. Single commands never wait for each other.
+/// The number of uncommitted entries from which a leader counts as busy and gathers decisions into
+/// groups. Below it, commands never wait for each other.
 const BUSY_FROM: usize = 4;
 /// The longest time between two groups of a busy leader, so that distant hosts get the next group
 /// while the last one is under way.
 const GATHER_FOR: Duration = Duration::from_millis(10);
 
 impl Node {
-    /// Hands decisions to consensus, all of them at once. They wait while the log still writes
-    /// earlier ones, since the writer would not take them sooner, and while a busy leader gathers.
+    /// Hands all pending decisions to consensus at once. They are held back while earlier entries
+    /// are still being written, since the writer would not take them sooner, and while a busy
+    /// leader gathers a group.
     pub(super) fn propose_decided(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let must_wait = self.core.is_writing() || self.gathers_until(now).is_some();
         if !must_wait || self.decided.len() >= MAX_GATHERED {
@@ -25,7 +27,8 @@ impl Node {
     }
 
     /// The monotonic time at which a busy leader stops waiting for its last group to commit; `None`
-    /// if it does not wait. The leader needs an iteration then, but none for new commands before.
+    /// if it does not wait. The shell must run an iteration at that time, but need not run one
+    /// earlier for new commands.
     pub fn gathers_until(&self, now: Now) -> Option<Duration> {
         let until = self.proposed_at + GATHER_FOR;
         let mut uncommitted = self.in_flight.range(self.unfolded.unwrap_or(self.applied).next()..);
@@ -33,7 +36,8 @@ impl Node {
     }
 }
 
-/// Drops the notice of a commit if the next group follows it in the same iteration and carries it too.
+/// Drops a message that only announces a commit index, if the next message to the same host carries
+/// that index too.
 pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
     let mut last_to = BTreeMap::new();
     let mut covered = Vec::new();

@@ -15,15 +15,16 @@ impl Node {
     /// all members.
     pub(super) fn level_to_raise(&self, model: &Model) -> Option<CommandBody> {
         let reported =
-            awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min();
+            counted_members(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min();
         // A configured host that is not enrolled yet may be older than the members.
         let reported = if self.identity.unenrolled(model).is_empty() { reported } else { None };
         let level = reported.unwrap_or_default().max(OLDEST_LEVEL);
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
     }
 
-    /// Whether a command has to wait until the log has the level that all rules take for granted.
-    /// An observation also waits for a raise that is due, or its block would never expire.
+    /// Whether a command has to wait until the log has [`OLDEST_LEVEL`], which all rules assume. An
+    /// observation also waits for any raise that is due, since its block would otherwise never
+    /// expire.
     pub(super) fn awaits_due_level(&self, model: &Model, body: &CommandBody) -> bool {
         let is_observation = model.level() < LEVEL && body.priority() == CommandPriority::Observation;
         (model.level() < OLDEST_LEVEL && !matches!(body, CommandBody::RaiseLevel(_)))
@@ -36,13 +37,14 @@ impl Node {
         self.model.level() < fact.kind().level()
     }
 
-    /// Whether a host has reported a version with which this one shares no cluster. Such a host is
-    /// still pinged, so that `cluster status` can name it.
+    /// Whether a host has reported a version that is too old to share a cluster with this one. Such
+    /// a host is still pinged, so that `cluster status` can name it.
     pub(super) fn is_too_old(&self, host: HostId) -> bool {
         self.peers.level_of(host).is_some_and(|level| level < OLDEST_LEVEL)
     }
 
-    /// Why the events of this command cannot be written yet.
+    /// The answer to a command whose events need a higher level than the cluster has; `None` if
+    /// they can be written.
     pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
         let needed =
             events.iter().filter(|event| event.kind() != Kind::LevelRaised).map(Event::level).max()?;
@@ -57,8 +59,8 @@ impl Node {
         let is_older = |member: &Member| {
             self.peers.level_of(member.host).map_or(!member.is_active, |level| level < needed)
         };
-        let older: Option<HostId> = awaited(model).find(is_older).map(|member| member.host);
-        // Without an older host, the next pings raise the level.
+        let older: Option<HostId> = counted_members(model).find(is_older).map(|member| member.host);
+        // If no host is older, the next pings raise the level, so the caller only has to retry.
         Some(older.map_or(Outcome::Busy, |host| {
             let advice = "upgrade it and start it, or remove it";
             refuse(
@@ -70,6 +72,6 @@ impl Node {
 }
 
 /// The members whose level counts: all but those that never ran and do not answer.
-fn awaited(model: &Model) -> impl Iterator<Item = Member> {
+fn counted_members(model: &Model) -> impl Iterator<Item = Member> {
     model.members().filter(|member| member.is_active || member.incarnation.is_some())
 }

@@ -91,7 +91,7 @@ pub struct Identity {
     /// A random number from the creation of the data directory. Another directory under the same
     /// host id is another incarnation.
     pub incarnation: Incarnation,
-    /// The last number in the spool that earlier starts left, if it holds any.
+    /// The number of the last observation that earlier starts left in the spool, if there is any.
     pub spooled: Option<OriginSequence>,
     /// How often the process was started on this data directory, from 1. This keeps the numbers of
     /// observations rising.
@@ -105,7 +105,7 @@ pub struct Identity {
 pub struct KnownHost {
     pub host: HostId,
     pub name: String,
-    /// Its own addresses.
+    /// The host's own addresses.
     pub addresses: Vec<std::net::IpAddr>,
 }
 
@@ -143,7 +143,7 @@ impl Randomness {
     }
 }
 
-/// One host.
+/// The state machine of one host. It takes [`Input`]s, returns [`Output`]s, and does no I/O.
 pub struct Node {
     identity: Identity,
     core: Core,
@@ -162,7 +162,8 @@ pub struct Node {
     /// Up to where `model` and `views` were folded when they were restored; the two may differ.
     restored: (LogIndex, LogIndex),
     speculation: Option<Speculation>,
-    /// Commands in this leader's log that are not committed yet, with those that wait for them.
+    /// The requesters that wait for each uncommitted entry in this leader's log, with the entry's
+    /// term.
     waiting: BTreeMap<LogIndex, Vec<(Term, Requester)>>,
     /// Decisions that go to consensus at the end of this iteration, or with the next group.
     decided: Vec<(Proposal, Decided)>,
@@ -170,14 +171,14 @@ pub struct Node {
     proposed_at: Duration,
     /// Decisions that consensus has received, but not yet given a position.
     proposed: BTreeMap<Ticket, Decided>,
-    /// Requesters that wait for the effect of a decision of this iteration, which may not enter the
-    /// log.
+    /// Requesters that wait for the effect of a decision of this iteration. That decision may still
+    /// fail to enter the log.
     following: Vec<(LogIndex, Requester)>,
     /// The entries in this leader's log that are not folded yet. They are the difference between
     /// `speculation` and the committed model.
     in_flight: BTreeMap<LogIndex, Envelope>,
-    /// A decision did not enter the log, or not where it was expected: `speculation` has to be
-    /// rebuilt.
+    /// Whether `speculation` has to be rebuilt, because a decision did not enter the log, or not at
+    /// the expected index.
     is_speculation_stale: bool,
     outbox: Outbox,
     /// Whether an outcome has arrived for an entry that is already folded here.
@@ -191,7 +192,7 @@ pub struct Node {
     lapses: Lapses,
     stalls: Stalls,
     membership: Membership,
-    /// Leadership that is being handed over on request.
+    /// The leadership transfer that is under way.
     transfer: Option<Transfer>,
     tracker: ChapterTracker,
     saving: Saving,
@@ -201,8 +202,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// Builds a host and folds everything that is already committed. `secret` is random and this
-    /// host's own.
+    /// Creates a node. [`Node::start`] then folds what is already committed. `secret` must be
+    /// random and known only to this host.
     pub fn new(identity: Identity, core: Core, secret: [u8; 32], now: Now) -> Self {
         let peers = Peers::new(&identity, now);
         let outbox = Outbox::new(&identity);
@@ -257,7 +258,6 @@ impl Node {
         self.applied
     }
 
-    /// The status of the consensus core.
     pub fn consensus(&self) -> consensus::core::Status {
         self.core.status()
     }
@@ -452,7 +452,8 @@ impl Node {
         self.carry_out(effects, now, outputs);
     }
 
-    /// Like [`Self::drive`], but defers the fold of a commit if consensus only replicates entries.
+    /// Gives consensus one input as [`Self::drive`] does, but defers folding a commit if consensus
+    /// only replicates entries.
     fn replicate(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
@@ -520,7 +521,7 @@ impl Node {
     }
 }
 
-/// Why a host could not be composed.
+/// Why a node could not be created.
 #[derive(Debug, Error)]
 #[error("restore consensus from the log")]
 pub struct NodeError(#[from] CoreError);

@@ -25,7 +25,7 @@ pub const REMOVED: &str = "this host was removed from the cluster: no host speak
 /// The hosts to connect to.
 pub type Members = BTreeMap<HostId, Contact>;
 
-/// How a host is known to the others.
+/// The address and incarnation by which the other hosts know a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Contact {
     /// The host's address; `None`: the one in the start-up configuration.
@@ -34,24 +34,25 @@ pub struct Contact {
     pub incarnation: Option<Incarnation>,
 }
 
-/// The authorities that the log names, beside the one that the cluster was made with.
+/// The CAs that the log names, in addition to the one that the cluster was created with.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Trust {
-    /// Certificates of the trusted authorities, DER, in the order in which they were added: the
-    /// last one signs.
+    /// The certificates (DER) of the trusted CAs, in the order in which they were added. The last
+    /// one signs new certificates.
     pub added: Vec<Vec<u8>>,
-    /// The key hashes of the authorities that are no longer trusted.
+    /// The key hashes of the CAs that are no longer trusted.
     pub retired: BTreeSet<[u8; 32]>,
 }
 
-/// What a host remembers about members beside the log.
+/// The state about members that a host keeps outside the log.
 #[derive(Default)]
 pub(super) struct Membership {
     catch_up: CatchUp,
     /// The host to which this departing leader last tried to hand over.
     last_successor: Option<HostId>,
     told: Members,
-    /// [`projections::decide::Model::authority_changes`] at the last [`Output::Trust`].
+    /// The value of [`projections::decide::Model::authority_changes`] at the last
+    /// [`Output::Trust`].
     reported_authorities: usize,
     /// A peer that has reported this host's removal. A message of a leader clears it.
     removed_by: Option<HostId>,
@@ -60,7 +61,7 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    /// A peer reports that this host was removed.
+    /// Records that a peer has reported this host's removal.
     pub(super) fn removed_by(&mut self, peer: HostId) {
         self.removed_by = Some(peer);
     }
@@ -74,8 +75,8 @@ impl Membership {
 
 impl Node {
     /// The hosts to connect to, including this one, as far as this host has folded the log. These
-    /// are the members, and removed hosts that consensus still counts. That lasts only a moment, in
-    /// which a removed leader hands over.
+    /// are the members, and removed hosts that consensus still counts. Consensus counts a removed
+    /// host only briefly, while a removed leader hands over.
     pub fn members(&self) -> Members {
         let status = self.core.status();
         let taking_part = status.voters.into_iter().chain(status.learners);
@@ -129,7 +130,7 @@ impl Node {
         }
     }
 
-    /// The authorities that the log names, as far as this host has folded it.
+    /// The CAs that the log names, as far as this host has folded it.
     pub fn trust(&self) -> Trust {
         Trust {
             added: self.model.authorities().map(|authority| authority.certificate.to_vec()).collect(),
@@ -137,8 +138,9 @@ impl Node {
         }
     }
 
-    /// Refuses to retire an authority while hosts show a certificate of it, or have not reported
-    /// which one they show. That is soft state, so the leader checks it and not the rules.
+    /// Refuses to retire a CA while hosts present a certificate from it, or have not reported which
+    /// CA they use. Those reports are not in the log, so the leader checks them and the rules do
+    /// not.
     pub(super) fn authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
         let CommandBody::RetireAuthority { key_hash } = body else { return None };
         let shown = self.authorities_in_use();
@@ -213,8 +215,9 @@ impl Node {
         successors.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
     }
 
-    /// A witness cannot sign certificates and may be far away, so it leads only while no other host
-    /// can. One whose disk is nearly full would hand the leadership back.
+    /// The host to which this leader should hand over because it is a witness. A witness cannot
+    /// sign certificates and may be far away, so it leads only while no other host can. A host
+    /// whose disk is nearly full is skipped, since it would hand the leadership back.
     fn successor_of_witness(&self, successors: &[HostId]) -> Option<HostId> {
         let is_fit = |host: &HostId| {
             self.model.host_state(*host) != Some(HostState::Removed)
@@ -223,8 +226,8 @@ impl Node {
         if self.model.is_witness(self.identity.host) { successors.iter().copied().find(is_fit) } else { None }
     }
 
-    /// Voters that could lead within moments. The host that was tried last comes last, except for a
-    /// witness.
+    /// The voters that could lead within moments, the best first. The host that was tried last
+    /// ranks behind the others, and witnesses rank behind all.
     fn successors(&self, answering: &[HostId], now: Now) -> Vec<HostId> {
         let can_lead = |host: &HostId| self.can_take_over(*host, now).is_ok();
         let mut successors: Vec<_> = answering.iter().copied().filter(can_lead).collect();

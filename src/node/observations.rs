@@ -38,8 +38,8 @@ const READ_AT_ONCE: usize = 4_096;
 /// The maximum number of observations in flight. Later ones wait, so that one lost message is cheap
 /// to repeat.
 const WINDOW: usize = 256;
-/// Bits of an observation's number that count within one start of the process; the start's number
-/// is above them.
+/// How many low bits of an observation's number count within one start of the process. The higher
+/// bits hold the number of the start.
 pub(super) const SEQUENCE_BITS: u32 = 40;
 
 /// Whether the spool holds observations after those in memory.
@@ -58,11 +58,11 @@ enum Behind {
 
 /// Observations of this host that the log does not have yet.
 pub(super) struct Observations {
-    /// The origin of the newest observation.
+    /// The host, its incarnation and the number of the newest observation.
     origin: Origin,
     window: VecDeque<(Ticket, Waiting)>,
     behind: Behind,
-    /// The last number that is in the window, or was.
+    /// The highest number that has entered the window.
     last: OriginSequence,
     /// All observations up to this number are on the disk.
     durable: OriginSequence,
@@ -111,18 +111,18 @@ impl Observations {
         }
     }
 
-    /// Whether this is the first observation since its host's process started. It needs no
-    /// predecessor.
+    /// Whether this is the first observation since its host's process started. The leader accepts
+    /// it without a predecessor.
     pub(super) fn is_first_of_a_start(sequence: OriginSequence) -> bool {
         sequence.get() & ((1 << SEQUENCE_BITS) - 1) == 1
     }
 
-    /// The host, its incarnation and the newest number.
+    /// The host, its incarnation and the number of the newest observation.
     pub(super) fn origin(&self) -> Origin {
         self.origin
     }
 
-    /// Observations that were never written down.
+    /// The number of observations that were dropped before they reached the spool.
     pub(super) fn dropped(&self) -> u64 {
         self.dropped
     }
@@ -151,10 +151,10 @@ impl Observations {
         }
         self.origin.sequence = OriginSequence::new(self.origin.sequence.get() + 1);
         let priority = match observation.fact {
-            // The host acts on an attack it reports: without the report its block would have no
-            // reason in the log.
+            // The host acts on this attack, and without the report its block would have no reason
+            // in the log.
             AttackEvent::Observed(_) | AttackEvent::PhonesSpared(_) => Priority::Action,
-            // Nothing was done about it, so a full spool may forget it.
+            // The host took no action on these, so a full spool may drop them.
             AttackEvent::Noted(_) | AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) => {
                 Priority::Observation
             }
@@ -240,8 +240,8 @@ impl Observations {
     ) {
         if after(self.last) < next && !Self::is_first_of_a_start(next) {
             let to = OriginSequence::new(next.get() - 1);
-            // Numbers begin again with each start: the missing ones are of the same start as the
-            // next.
+            // Numbers begin again with each start of the process. The missing ones belong to the
+            // same start as `next`.
             let start = OriginSequence::new((next.get() >> SEQUENCE_BITS << SEQUENCE_BITS) + 1);
             let from = after(self.last).max(start);
             let count = to.get().saturating_add(1).saturating_sub(from.get());
@@ -282,9 +282,9 @@ impl Observations {
         self.window.push_back((ticket, Waiting::new(command)));
     }
 
-    /// Reads more from the spool, if the memory has space. Also reports what the log has, which the
-    /// spool does not know after a start. Otherwise a quiet host would keep its old records until
-    /// its next observation.
+    /// Reads more from the spool if there is space in memory. Also reports to the spool which
+    /// observations the log has, which the spool does not know after a start. Otherwise a quiet
+    /// host would keep its old records until its next observation.
     pub(super) fn refill(&mut self, outputs: &mut Vec<Output>) {
         if self.window.is_empty() {
             self.report_taken(self.last, outputs);
@@ -296,8 +296,8 @@ impl Observations {
     }
 
     /// Takes the observations that can be sent now, and marks them as sent. The leader accepts the
-    /// first observation of a start whatever came before it, so a start waits until the log has all
-    /// earlier starts.
+    /// first observation of a process start whatever came before it. So that observation is held
+    /// back until the log has all those of earlier starts.
     pub(super) fn take_unsent(&mut self, sent: Sent, unsent: &mut Vec<(Ticket, Command)>) {
         let durable = self.durable;
         let start = self.window.front().map(|(_, waiting)| start_of(waiting.command.origin.sequence));
@@ -318,15 +318,15 @@ impl Observations {
         }
     }
 
-    /// Marks observations for resending that went to another leader or were sent too long ago. All
-    /// later ones are marked too, to keep the order.
+    /// Marks observations for resending if they went to another leader or were sent too long ago.
+    /// All later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
         if let Some(first) = self.window.iter().position(|(_, waiting)| waiting.is_stale(leader, now)) {
             self.recall_from(first);
         }
     }
 
-    /// Marks an observation for resending that the leader did not accept. Later ones get answers of
+    /// Marks an observation that the leader did not accept for resending. Later ones get answers of
     /// their own, so one that arrived out of order does not repeat the whole window.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
         if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket)
@@ -363,20 +363,21 @@ impl Observations {
         }
     }
 
-    /// Removes observations that are folded here. Returns the sources whose provisional blocks the
-    /// log has judged, except those that an observation still on its way has blocked as well.
+    /// Removes the observations that this host has folded. Returns the sources whose provisional
+    /// blocks the log has now decided on, except those that a pending observation has blocked as
+    /// well.
     pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
         let mut judged = Vec::new();
         let waited = self.window.len();
         self.window.retain(|(_, waiting)| {
             let is_settled = waiting.is_settled(applied);
             if is_settled {
-                judged.extend(dropped_by(&waiting.command.body));
+                judged.extend(provisionally_blocked_source(&waiting.command.body));
             }
             !is_settled
         });
         if !judged.is_empty() {
-            let dropped = |(_, waiting): &(Ticket, Waiting)| dropped_by(&waiting.command.body);
+            let dropped = |(_, waiting): &(Ticket, Waiting)| provisionally_blocked_source(&waiting.command.body);
             let open: BTreeSet<IpAddr> = self.window.iter().filter_map(dropped).collect();
             judged.retain(|source| !open.contains(source));
         }
@@ -398,19 +399,20 @@ impl Observations {
     }
 }
 
-/// The source that the sensor blocked provisionally for this observation; `None`: it blocked none,
-/// so judging it ends no block.
-fn dropped_by(body: &CommandBody) -> Option<IpAddr> {
+/// The source that the sensor blocked provisionally for this observation; `None` if it blocked
+/// none, so that there is no block to lift.
+fn provisionally_blocked_source(body: &CommandBody) -> Option<IpAddr> {
     let CommandBody::Observe(AttackEvent::Observed(attack)) = body else { return None };
     (Sanction::SoftBlock <= attack.sanction).then_some(attack.source)
 }
 
-/// A number above all of earlier starts of the process, counted from 1, and below all of this one.
+/// The number just before the first observation of this start of the process. It is above all
+/// numbers of earlier starts. Starts are counted from 1.
 pub fn given_before(start: u32) -> OriginSequence {
     OriginSequence::new(u64::from(start) << SEQUENCE_BITS)
 }
 
-/// The start of the process in which a number was given.
+/// The start of the process in which this number was assigned.
 fn start_of(sequence: OriginSequence) -> u64 {
     sequence.get() >> SEQUENCE_BITS
 }

@@ -79,7 +79,7 @@ impl World {
         self.tell(Spooled::Durable { upto, count });
     }
 
-    /// Answers the read that is asked for, if one is.
+    /// Answers the pending request to read the spool, if there is one.
     fn read(&mut self, skip: &[u64]) -> bool {
         let mut outputs = Vec::new();
         self.observations.refill(&mut outputs);
@@ -111,7 +111,7 @@ fn now() -> Now {
     Now { wall: Timestamp::ZERO, monotonic: Duration::ZERO }
 }
 
-/// The number within its start.
+/// The part of a number that counts within one start of the process.
 fn low(sequence: OriginSequence) -> u64 {
     sequence.get() & ((1 << SEQUENCE_BITS) - 1)
 }

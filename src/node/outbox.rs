@@ -20,7 +20,8 @@ use super::{Identity, Now, Outcome, Output, Randomness};
 /// How long a user's command waits: longer than two elections, and shorter than a browser's
 /// timeout.
 const DEADLINE: Duration = Duration::from_secs(5);
-/// After this time without an outcome a command is sent again: many round trips, half an election.
+/// A command without an outcome is sent again after this time, which is many round trips and half
+/// an election timeout.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
 /// The maximum number of users' commands that wait. More are answered as busy.
 const MAX_PEOPLE: usize = 1_024;
@@ -43,7 +44,7 @@ pub struct Observation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sent {
     No,
-    /// Sent to this leader, at this monotonic time.
+    /// The command was sent to this leader, at this monotonic time.
     To { host: HostId, at: Duration },
 }
 
@@ -51,7 +52,8 @@ pub(super) enum Sent {
 pub(super) struct Waiting {
     pub(super) command: Command,
     pub(super) sent: Sent,
-    /// The entry at which it was committed, until that entry is folded into this host's views.
+    /// The entry at which the command was committed. The command then waits until that entry is
+    /// folded into this host's views.
     pub(super) committed: Option<LogIndex>,
 }
 
@@ -60,7 +62,7 @@ impl Waiting {
         Self { command, sent: Sent::No, committed: None }
     }
 
-    /// Whether it was sent to another leader, or too long ago.
+    /// Whether the command was sent to another leader, or too long ago.
     pub(super) fn is_stale(&self, leader: Option<HostId>, now: Now) -> bool {
         match self.sent {
             Sent::No => false,
@@ -70,7 +72,7 @@ impl Waiting {
         }
     }
 
-    /// Whether its effect is folded into this host's views.
+    /// Whether the command's effect is folded into this host's views.
     pub(super) fn is_settled(&self, applied: LogIndex) -> bool {
         self.committed.is_some_and(|index| index <= applied)
     }
@@ -78,7 +80,7 @@ impl Waiting {
 
 #[derive(Debug)]
 struct Person {
-    /// Who receives the outcome; `None`: the host submitted it itself.
+    /// The caller that receives the outcome; `None` for a command of the host itself.
     caller: Option<Ticket>,
     deadline: Duration,
     /// Whether a leader may have received the command. Then it may take effect, whatever answers
@@ -109,13 +111,14 @@ impl Outbox {
         Self {
             people: BTreeMap::new(),
             observations: Observations::new(identity, identity.spooled),
-            // An answer to an earlier start's command must not be taken for one to this start's.
+            // Each start uses other tickets, so that a late answer to a command of an earlier start
+            // matches none of this start.
             next_ticket: first,
             refused: Vec::new(),
         }
     }
 
-    /// Observations dropped because too many waited.
+    /// The number of observations that were dropped because too many waited.
     pub(super) fn dropped(&self) -> u64 {
         self.observations.dropped()
     }
@@ -171,7 +174,7 @@ impl Outbox {
         });
     }
 
-    /// Asks for more from the spool, if there is room for it.
+    /// Reads more observations from the spool if there is space in memory.
     pub(super) fn refill(&mut self, outputs: &mut Vec<Output>) {
         self.observations.refill(outputs);
     }
@@ -193,7 +196,7 @@ impl Outbox {
         unsent
     }
 
-    /// Marks commands for resending that went to another leader or were sent too long ago. All
+    /// Marks commands for resending if they went to another leader or were sent too long ago. All
     /// later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
         for person in self.people.values_mut().filter(|person| person.waiting.is_stale(leader, now)) {
@@ -235,7 +238,7 @@ impl Outbox {
     }
 
     /// Answers commands that are folded into this host's views. Returns the sources of observed
-    /// attacks, whose provisional blocks the log has now judged.
+    /// attacks whose provisional blocks the log has now decided on.
     pub(super) fn settle(&mut self, applied: LogIndex, outputs: &mut Vec<Output>) -> Vec<IpAddr> {
         self.people.retain(|_, person| {
             let settled = person.waiting.is_settled(applied);
@@ -262,7 +265,7 @@ impl Outbox {
         outputs.extend(self.refused.drain(..).map(|ticket| Output::Reply { ticket, outcome: Outcome::Busy }));
     }
 
-    /// Whether anything waits to be sent.
+    /// Whether nothing waits to be sent.
     pub(super) fn is_empty(&self) -> bool {
         self.people.is_empty() && self.observations.is_empty()
     }

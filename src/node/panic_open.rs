@@ -28,21 +28,21 @@ pub struct Switch {
     pub by: Text,
     /// The user's reason.
     pub note: Text,
-    /// The time, which is later than that of every earlier setting; `None` if an older version
-    /// wrote it.
+    /// When the switch was set, which is later than every earlier setting; `None` if an older
+    /// version wrote the file.
     pub at: Option<Timestamp>,
     /// Earlier settings, the newest first. They have no history of their own.
     pub earlier: Vec<Switch>,
 }
 
 impl Switch {
-    /// A setting without history.
+    /// Creates a setting without history.
     pub fn new(mode: EnforcementMode, by: Text, note: Text, now: Timestamp) -> Self {
         Self { mode, by, note, at: Some(now), earlier: Vec::new() }
     }
 
-    /// Appends this setting to the previous one. Ending a panic-open that is not in force changes
-    /// nothing.
+    /// Returns this setting with `before` as its history. Ending a panic-open that is not in force
+    /// changes nothing.
     #[must_use]
     pub fn after(self, before: Option<Self>) -> Self {
         let Some(mut before) = before else { return self };
@@ -58,7 +58,7 @@ impl Switch {
         Self { at: self.at.max(next), earlier, ..self }
     }
 
-    /// Since when this host drops nothing; `None` if it does, or that is unknown.
+    /// Since when the switch has been in watch mode; `None` if it is not, or the time is unknown.
     pub fn open_since(&self) -> Option<Timestamp> {
         let orders = std::iter::once(self).chain(&self.earlier);
         orders.take_while(|order| order.mode == EnforcementMode::Watch).last()?.at
@@ -90,7 +90,7 @@ impl Switch {
         Self { mode, by, note, at: lines.next().and_then(Timestamp::parse), earlier: Vec::new() }
     }
 
-    /// The text of the file.
+    /// Formats the setting and its history as the text of the file.
     pub fn write(&self) -> String {
         let orders = std::iter::once(self).chain(&self.earlier);
         let orders = orders.map(|Self { mode, by, note, at, earlier: _ }| {

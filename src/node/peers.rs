@@ -26,7 +26,7 @@ const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// A host is active again after this many pings within [`BACK_WITHIN`]: one lucky packet is no
 /// recovery.
 const BACK_PINGS: u32 = 3;
-/// See [`BACK_PINGS`].
+/// The time within which [`BACK_PINGS`] pings must arrive.
 const BACK_WITHIN: Duration = Duration::from_secs(5);
 /// A host that has been silent for this long is shown as unknown, well before it counts as
 /// inactive.
@@ -39,7 +39,7 @@ pub struct ClusterOverview {
     pub host: HostId,
     /// The leader, if known.
     pub leader: Option<HostId>,
-    /// This host's term.
+    /// This host's Raft term.
     pub term: Term,
     /// The last committed entry.
     pub commit: LogIndex,
@@ -74,9 +74,9 @@ pub struct HostOverview {
     pub applied: LogIndex,
     /// The last entry that the host knows to be committed.
     pub commit: LogIndex,
-    /// Its clock minus this host's, in milliseconds.
+    /// The host's clock minus the local one, in milliseconds.
     pub clock_offset_ms: i64,
-    /// What it reports about itself.
+    /// The status that the host reports about itself.
     pub status: HostStatus,
 }
 
@@ -127,14 +127,14 @@ impl Peers {
         }
     }
 
-    /// For how long a host has been quiet, if that is longer than a pause.
+    /// How long a host has been silent; `None` if it has sent a ping within [`QUIET_AFTER`].
     pub(super) fn silence_of(&self, host: HostId, now: Now) -> Option<Duration> {
         let heard = self.peers.get(&host).and_then(|peer| peer.last_heard);
         let quiet = now.monotonic.saturating_sub(heard.unwrap_or(self.started));
         (heard.is_none() || quiet >= QUIET_AFTER).then_some(quiet)
     }
 
-    /// A host's level; `None` until it has reported its version.
+    /// The level of events that a host can read; `None` until it has reported its version.
     pub(super) fn level_of(&self, host: HostId) -> Option<Level> {
         let status = if host == self.this_host { &self.own_status } else { &self.peers.get(&host)?.said.status };
         (!status.version.is_empty()).then_some(status.level)
@@ -182,7 +182,7 @@ impl Peers {
         }
     }
 
-    /// Handles a pong. With half the round trip, it gives the offset of the peer's clock.
+    /// Handles a pong. The offset of the peer's clock is estimated with half the round-trip time.
     pub(super) fn answered(&mut self, from: HostId, sent_at: Timestamp, received_at: Timestamp, now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         let middle = i128::from(sent_at.nanos()).midpoint(i128::from(now.wall.nanos()));
@@ -203,7 +203,7 @@ impl Peers {
         })
     }
 
-    /// Hosts whose presence differs from what the log says.
+    /// The commands that mark hosts as active or inactive where the log says otherwise.
     pub(super) fn transitions(&self, model: &Model, now: Now) -> Vec<CommandBody> {
         let mut due = Vec::new();
         #[cfg(bug = "host_stays_inactive")]
@@ -266,7 +266,7 @@ impl Node {
         }
     }
 
-    /// The authority of the certificate that each host shows, as it last reported it.
+    /// The key hash of the CA that signed each host's certificate, as the host last reported it.
     pub(super) fn authorities_in_use(&self) -> BTreeMap<HostId, Option<[u8; 32]>> {
         let of_this_host = (self.identity.host, self.peers.own_status.authority);
         let others = self.peers.peers.iter().map(|(host, peer)| (*host, peer.said.status.authority));

@@ -43,14 +43,14 @@ enum Stage {
     Folding(LogIndex),
 }
 
-/// Who reads.
+/// The party that waits for a read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Reader {
     /// A caller of this host, under its own ticket.
     Caller(Ticket),
-    /// This leader, before it refuses a command.
+    /// This leader, which must confirm that it still leads before it refuses a command.
     Refusal {
-        /// Who receives the answer.
+        /// The requester that receives the refusal.
         requester: Requester,
         /// The refusal to send.
         outcome: Outcome,
@@ -70,7 +70,7 @@ struct Read {
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     waiting: BTreeMap<Ticket, Read>,
-    /// The refusal for each requester, by its ticket above.
+    /// The ticket of each requester's pending refusal.
     refused: BTreeMap<Requester, Ticket>,
 }
 
@@ -88,7 +88,7 @@ impl Reads {
         Ok(())
     }
 
-    /// The readers that consensus is to be asked for, now.
+    /// Takes the tickets of the reads that consensus must now be asked to confirm.
     fn take_asked(&mut self) -> Vec<Ticket> {
         let asked = self.waiting.iter_mut().filter(|(_, read)| read.stage == Stage::Asked);
         asked
@@ -105,12 +105,12 @@ impl Reads {
         }
     }
 
-    /// The readers whose index is folded.
+    /// Removes and returns the readers whose index is folded.
     fn take_folded(&mut self, applied: LogIndex) -> Vec<Reader> {
         self.take(|read| matches!(read.stage, Stage::Folding(index) if read.reader.needs(index) <= applied))
     }
 
-    /// The readers whose time is over.
+    /// Removes and returns the readers whose deadline has passed.
     fn take_late(&mut self, now: Now) -> Vec<Reader> {
         self.take(|read| read.deadline <= now.monotonic)
     }
@@ -177,8 +177,8 @@ impl Node {
         }
     }
 
-    /// Drops the pending refusals, because the entries that they rest on will not be in the log, or
-    /// another leader decides on them.
+    /// Drops the pending refusals, because the entries that they are based on will not be in the
+    /// log, or another leader decides on those entries.
     pub(super) fn forget_refusals(&mut self, outputs: &mut Vec<Output>) {
         let refusals = self.reads.take_refusals();
         self.give_up(refusals, outputs);
@@ -210,8 +210,8 @@ impl Node {
         self.finish_reads(outputs);
     }
 
-    /// Consensus lost a read: it is asked again at the next tick, so that a host without a leader
-    /// does not spin.
+    /// Records that consensus has dropped a read. The read is retried at the next tick, so that a
+    /// host without a leader does not spin.
     pub(super) fn read_dropped(&mut self, ticket: Ticket) {
         self.dropped_reads.push(ticket);
     }

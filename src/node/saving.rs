@@ -22,8 +22,9 @@ use crate::state::{Housekeeping, SaveOrder};
 use crate::submit::refuse;
 use crate::{Node, Now, Outcome, Output};
 
-/// Of the chapters that are cut within this time, hosts save the state of the first, and that of
-/// the last if no other follows. All hosts thus choose the same, however fast chapters fill.
+/// The interval of saved states. Of the chapters that are cut within one interval, hosts save the
+/// state of the first, and that of the last if no other follows. All hosts thus choose the same
+/// chapters, however fast these fill.
 const SAVE_EVERY: Duration = Duration::from_secs(15 * 60);
 /// The pause before failed housekeeping is repeated.
 const TRY_AGAIN: Duration = Duration::from_secs(10);
@@ -53,9 +54,10 @@ pub(super) struct Saving {
     /// The chapters that are incomplete here; `None` until all were checked.
     lacking: Option<Vec<ChapterNumber>>,
     mend: NextRun,
-    /// Whether chapters have come since the check was ordered.
+    /// Whether more chapters have arrived since the check was requested.
     has_more_chapters: bool,
-    /// The state that came with a snapshot, until consensus has installed that.
+    /// The state that came with a snapshot. It waits here until consensus has installed the
+    /// snapshot.
     fetched: Option<Box<Folded>>,
     disputed: Option<ChapterNumber>,
 }
@@ -77,12 +79,12 @@ impl Default for Saving {
 }
 
 impl Node {
-    /// Whether all chapters are known to be whole on this host.
+    /// Whether all chapters are known to be complete on this host.
     pub fn has_whole_log(&self) -> bool {
         self.saving.lacking.as_ref().is_some_and(Vec::is_empty) && !self.saving.has_more_chapters
     }
 
-    /// Whether the log has chapters that are not known to be whole on this host.
+    /// Whether the log has chapters that are not known to be complete on this host.
     pub(super) fn lacks_chapters(&self) -> bool {
         self.behind.is_some() || !(self.tracker.compared().is_empty() || self.has_whole_log())
     }
@@ -143,7 +145,8 @@ impl Node {
     }
 
     fn state_to_save(&self, now: Now) -> Option<SaveOrder> {
-        // After a power cut the host must know that the state's entries are committed.
+        // Only chapters up to the durable commit index count: after a power cut the host must still
+        // know that the state's entries are committed.
         let compared = self.tracker.compared();
         let commit = self.core.durable_commit();
         let seals = compared.get(..compared.partition_point(|seal| seal.last.index <= commit))?;

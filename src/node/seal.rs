@@ -27,11 +27,11 @@ use projections::decide::chapters::MAX_ROLLED_UP;
 use crate::{CountOrder, SealOrder};
 
 /// Builds the chapter and returns its seal. `pause` is called before each entry, so that the work
-/// gives way on a busy host. After an error the same call begins again.
+/// can yield on a busy host. After an error, the same call starts over.
 ///
-/// An existing chapter is accepted as it is, if it has the order's bounds and follows the order's
-/// seal. It may have come with a snapshot that was fetched between the order and its turn; then the
-/// log begins behind it, and its members can no longer be computed.
+/// An existing chapter is accepted as it is, if it has the bounds in `order` and follows the seal
+/// in `order`. It may have come with a snapshot that was fetched while the request was queued. The
+/// log then begins after the chapter, and the chapter's members can no longer be computed.
 pub fn seal<D: Disk>(
     disk: &D,
     data: &Path,
@@ -54,8 +54,8 @@ pub fn seal<D: Disk>(
     let entries = || history.iter(order.first, order.last.next());
     let mut members = match &order.previous {
         Some(seal) => seal.members.clone(),
-        // Before the first chapter is sealed the log still begins at its first entry, with the
-        // founders.
+        // Before the first chapter is sealed, the log still begins at its first entry, with the
+        // founding members.
         None => founders(disk, data)?,
     };
     let mut index = order.first;
@@ -105,8 +105,8 @@ pub fn count<D: Disk>(
     Ok(counts.into_iter().take(MAX_ROLLED_UP).map(count).collect())
 }
 
-/// The members with which the cluster began. A damaged file must not pass for one without founders:
-/// the seal would differ from the other hosts'.
+/// The members with which the cluster began. A damaged file is an error and must not be read as an
+/// empty list, since the seal would then differ from the other hosts'.
 fn founders<D: Disk>(disk: &D, data: &Path) -> Result<ConfState, ChapterError> {
     let begins = wal::beginning(disk, data)?;
     #[cfg(bug = "founders_guessed")]

@@ -1,5 +1,6 @@
-//! Carries out groups of spool orders: the work behind [`Output::Spool`](crate::Output::Spool) and
-//! the other outputs for the spool, for a background thread or the simulator.
+//! Carries out batches of requests to the spool: the work behind
+//! [`Output::Spool`](crate::Output::Spool) and the other outputs for the spool, for a background
+//! thread or the simulator.
 
 use log_format::disk::{Disk, DiskError};
 use log_format::ids::OriginSequence;
@@ -15,11 +16,11 @@ pub enum SpoolOrder {
     Append(SpoolRecord),
     /// Remove the records up to this number.
     Taken(OriginSequence),
-    /// Remove everything that was taken, also from the file that is being written: old attack data
-    /// is being erased.
+    /// Remove all records that the log has, even from the file that is being written, because old
+    /// attack data is being erased.
     LeaveBehind,
     Read {
-        /// From this number on.
+        /// The number of the first record to read.
         from: OriginSequence,
         /// The maximum number of records.
         most: usize,
@@ -28,7 +29,7 @@ pub enum SpoolOrder {
 
 pub struct SpoolWorker<D: Disk> {
     spool: Spool<D>,
-    /// The last number that the log has.
+    /// The number of the last observation that the log has.
     taken: OriginSequence,
     /// Whether the spool is full, so that this is logged once and not for every record.
     is_full: bool,
@@ -39,14 +40,14 @@ impl<D: Disk> SpoolWorker<D> {
         Self { spool, taken: OriginSequence::default(), is_full: false }
     }
 
-    /// The last number that is spooled.
+    /// The number of the last observation in the spool.
     pub fn last(&self) -> OriginSequence {
         self.spool.last()
     }
 
-    /// Carries out what waits: all records with one write and one sync, but for reads between them.
-    /// `tell` receives the answers for the node. After an error the contents of the disk are
-    /// unknown: the process must end.
+    /// Carries out the pending requests. All records are appended with one write and one sync,
+    /// unless a read comes between them. `tell` receives the answers for the node. After an error
+    /// the contents of the disk are unknown, and the process must end.
     pub fn carry_out(
         &mut self,
         orders: impl IntoIterator<Item = SpoolOrder>,
@@ -56,7 +57,7 @@ impl<D: Disk> SpoolWorker<D> {
         for order in orders {
             match order {
                 SpoolOrder::Append(record) => records.push(record),
-                // This does not end the group. Under load such a request comes between any two
+                // This request does not end the batch. Under load one comes between any two
                 // records, and each record would then cost a sync.
                 SpoolOrder::Taken(upto) => self.taken = self.taken.max(upto),
                 SpoolOrder::LeaveBehind => {
@@ -75,7 +76,7 @@ impl<D: Disk> SpoolWorker<D> {
         self.forget()
     }
 
-    /// Prepares the next file, for a thread that is idle.
+    /// Prepares the next spool file. Call this while the thread is idle.
     pub fn prepare_spare(&mut self) -> Result<SpareProgress, DiskError> {
         self.spool.prepare_spare()
     }

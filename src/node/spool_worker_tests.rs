@@ -18,7 +18,7 @@ fn a_read_that_fails_is_no_end_of_the_spool() {
     let disk = Arc::new(MemoryDisk::new());
     disk.create_dir(Path::new(DATA)).unwrap();
     let mut tracker = open(&disk);
-    // Two files.
+    // The records go into two files.
     let records = [record(1), record(2)];
     let mut told = Vec::new();
     for record in records.clone() {

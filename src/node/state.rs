@@ -34,27 +34,26 @@ use crate::{HaltReason, Input};
 pub enum Housekeeping {
     /// Make sure that there is a state at or after a chapter; answered by [`Input::Saved`].
     Save(SaveOrder),
-    /// Turn older states than this one into states of the past, which lack the attack log. There is
-    /// no answer.
+    /// Turn the states before this chapter into states of the past, which lack the attack log.
+    /// There is no answer.
     Tidy(ChapterNumber, Box<Forgotten>),
-    /// Check these chapters, or else all chapters and states, and fetch what is damaged or missing;
-    /// answered by [`Input::Mended`].
+    /// Check these chapters (`None`: all chapters and states), and fetch what is damaged or
+    /// missing; answered by [`Input::Mended`].
     Mend(Option<Vec<ChapterNumber>>),
 }
 
-/// A state to be saved.
+/// A request to save a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SaveOrder {
     pub chapter: ChapterNumber,
     /// The chapter's last entry.
     pub last: LogIndex,
-    /// A later state will do, up to this entry.
+    /// The last entry at which a later state is also acceptable.
     pub durable: LogIndex,
-    /// The hash on which the other hosts agree, if this host's state has another.
+    /// The hash on which the other hosts agree, if this host's state has a different one.
     pub agreed: Option<Hash>,
 }
 
-/// The result of housekeeping.
 #[derive(Debug)]
 pub struct HousekeepingResult {
     /// The answer for the node.
@@ -70,7 +69,7 @@ pub struct HousekeepingContext<'a, D: Disk> {
     pub repair_sources: &'a mut dyn RepairSources,
     /// Parts of the attack log that are in memory already.
     pub held: &'a [Part],
-    /// Called before each entry, so that the work gives way on a busy host.
+    /// Called before each entry, so that the work can yield on a busy host.
     pub pause: &'a mut dyn FnMut(),
 }
 
@@ -94,8 +93,8 @@ impl Housekeeping {
     }
 }
 
-/// The envelope of a committed entry; `None` if it has none. One that lacks an event on which the
-/// state depends cannot be folded.
+/// Decodes the envelope of a committed entry; `None` if it has none. Fails if the entry lacks an
+/// event on which the state depends.
 pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
     let index = entry.index;
     let decoded =
@@ -154,7 +153,8 @@ pub fn headers<D: Disk>((disk, data): (&D, &Path)) -> Vec<Header> {
     names.into_iter().filter_map(|name| Header::read(disk, data, name).ok()).collect()
 }
 
-/// The newest state that fits. One that cannot be read is passed over, with a warning.
+/// Loads the newest state that `fits` accepts. A state that cannot be read is skipped with a
+/// warning.
 pub fn newest<D: Disk>(
     history: &History<D>,
     held: &[Part],
@@ -190,8 +190,8 @@ pub fn nearest_known<D: Disk>(history: &History<D>, wanted: LogIndex, expired: L
     later.filter(|later| later.get() - wanted.get() <= wanted.get() - earlier.get()).unwrap_or(earlier)
 }
 
-/// Writes a state that stands at the end of a chapter. It gets its name only once it has been read
-/// back as the same state, since the log before it may be erased.
+/// Writes the state at the end of a chapter. The file gets its final name only once it has been
+/// read back as the same state, since the log before it may be erased.
 pub fn write<D: Disk>(
     history: &History<D>,
     folded: &Folded,
@@ -237,7 +237,8 @@ fn save<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) ->
         return fetched.map(|(header, _)| header).context("no other host gave the state on which they agree");
     }
     save_own(context, order).or_else(|error| {
-        // The entries before it may have expired, or lie in chapters that are not here yet.
+        // The state is fetched, since the entries before it may have expired, or be in chapters
+        // that this host does not have yet.
         let is_given = fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
         if is_given { save_own(context, order) } else { Err(error) }
     })

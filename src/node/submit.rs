@@ -28,7 +28,7 @@ const MAX_IN_FLIGHT: usize = 65_536;
 /// however heavy an attack is.
 const KEPT_FOR_PEOPLE: usize = 4_096;
 
-/// Who waits for a command's outcome.
+/// The party that waits for a command's outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Requester {
     /// This host's outbox, under this ticket.
@@ -39,7 +39,8 @@ pub(super) enum Requester {
     Nobody,
 }
 
-/// The model that the leader decides against: everything it has proposed is folded in.
+/// The model that the leader decides against: the committed one, with everything that it has
+/// proposed folded in.
 pub(super) struct Speculation {
     term: Term,
     /// The log's time when this host began to lead, and the monotonic time of that moment.
@@ -81,7 +82,7 @@ impl Node {
         }
     }
 
-    /// Handles a command that a peer has forwarded, because it takes this host for the leader.
+    /// Handles a command that a peer has forwarded because it believes that this host leads.
     pub(super) fn take_forwarded(
         &mut self,
         host: HostId, ticket: Ticket,
@@ -133,10 +134,11 @@ impl Node {
         if room <= self.waiting.len() || is_early {
             return self.answer(requester, Outcome::Busy, outputs);
         }
-        // The last entry that the decision rests on.
+        // This is the last entry that the decision is based on.
         let rests_on = speculation.model.applied();
         let decision = match decide::decide_at(&speculation.model, command, Times { log: now.wall, clock }) {
-            // Only new events pass the gate: a command that is in the log already needs no space.
+            // Only new events go through `gate`: a command that is already in the log needs no disk
+            // space.
             Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events, now),
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
         };
@@ -261,7 +263,7 @@ impl Node {
         }
     }
 
-    /// Consensus put a proposal into this leader's log.
+    /// Records that consensus has put a proposal into this leader's log.
     pub(super) fn note_proposed(&mut self, ticket: Ticket, at: LogPosition) {
         let Some(Decided { envelope, expected, requester }) = self.proposed.remove(&ticket) else { return };
         self.waiting.entry(at.index).or_default().push((at.term, requester));
@@ -278,7 +280,7 @@ impl Node {
         }
     }
 
-    /// Consensus refused a proposal.
+    /// Handles a proposal that consensus has refused.
     pub(super) fn note_refused(&mut self, ticket: Ticket, reason: Refusal, outputs: &mut Vec<Output>) {
         let Some(Decided { requester, .. }) = self.proposed.remove(&ticket) else { return };
         self.is_speculation_stale = true;
@@ -294,7 +296,7 @@ impl Node {
         self.answer(requester, outcome, outputs);
     }
 
-    /// This host leads, and its log holds everything ever acknowledged.
+    /// Starts this host's leadership, once its log holds everything that was ever acknowledged.
     pub(super) fn begin_leading(&mut self, term: Term, now: Now, outputs: &mut Vec<Output>) {
         tracing::info!(%term, "leads the cluster");
         let began = (self.model.last_accepted_at().max(self.model.log_time(now.wall)), now.monotonic);
@@ -366,8 +368,8 @@ impl Node {
         }
     }
 
-    /// The leader's own commands: raises the level, enrols configured hosts, notes which hosts
-    /// answer, ends blocks whose time is over.
+    /// Issues the leader's own commands, which raise the level, enrol configured hosts, record
+    /// which hosts answer, and end expired blocks.
     pub(super) fn issue_own_commands(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let Some(speculation) = &self.speculation else { return };
         let clocks = now;
@@ -412,7 +414,7 @@ impl Node {
     }
 }
 
-/// A refusal by the leader itself, not by the rules.
+/// Builds a refusal that comes from the leader itself, not from the rules.
 pub(super) fn refuse(code: &str, detail: impl Into<decide::RefusalText>) -> Outcome {
     Outcome::Rejected(decide::Refusal::new(code, detail))
 }
@@ -423,16 +425,17 @@ impl Speculation {
         self.term
     }
 
-    /// The time by which this leader decides: its clock's, or the log's if that is ahead, which
-    /// then advances at half the speed. If it stood still until the clock catches up, no block
-    /// would end, and the events of hours would count as one moment.
+    /// The time that this leader uses for decisions. It is the clock's time, unless the log's time
+    /// is ahead; then it is the log's time, advancing at half speed. If it stood still until the
+    /// clock catches up, no block would end, and the events of hours would count as one moment.
     fn time(&self, now: Now) -> Now {
         let (accepted_at, at) = self.began;
         let led = now.monotonic.saturating_sub(at);
         Now { wall: now.wall.max(Times::slowed(accepted_at, led)), ..now }
     }
 
-    /// The command that records how far the log is ahead, unless the log says so already.
+    /// The command that records how far the log's time is ahead of the clock, unless the log says
+    /// so already.
     fn clock_to_record(&self, now: Now) -> Option<CommandBody> {
         let unexplained = Times { log: self.time(now).wall, clock: self.model.log_time(now.wall) };
         unexplained.is_log_ahead().then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))

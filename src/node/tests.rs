@@ -1,5 +1,5 @@
-//! One host and three, in memory: every write is durable and every message arrives at once, unless
-//! a host is cut off.
+//! Clusters of one and of three hosts, in memory: every write is durable and every message arrives
+//! at once, unless a host is cut off.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -253,8 +253,8 @@ fn seal_of_one_entry() -> Seal {
     }
 }
 
-/// A single host that has sealed its first chapter this way, and whose log names a seal of it and
-/// a saved state; it is not started yet.
+/// A single host that is not started yet. Its own seal of the first chapter is `here`, and its log
+/// names the seal `named` and a saved state.
 fn host_with_a_chapter(here: Seal, named: Hash) -> Host {
     let mut host = Host::new(ONE, &[ONE], |wal| {
         let chapter = here.chapter;
@@ -316,7 +316,7 @@ fn a_lost_leadership_is_answered_as_unknown_and_a_retry_takes_effect_once() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let leader = cluster.leader();
     cluster.cut.insert(leader);
-    // The leader takes it, and cannot commit it.
+    // The leader accepts the command, and cannot commit it.
     assert_eq!(cluster.submit(leader, id(7), block("192.0.2.7")), Outcome::Unknown);
     assert_ne!(cluster.node(leader).consensus().role, Role::Leader);
     cluster.cut.clear();
@@ -440,7 +440,7 @@ impl Cluster {
         self.node(host).model().verdict(address.parse().expect("an address"), at(self.now).wall)
     }
 
-    /// How often a command is in a host's log.
+    /// The envelopes of all entries that a host has applied.
     fn envelopes(&self, host: HostId) -> Vec<Envelope> {
         let last = self.node(host).applied().next();
         let entries = self.host(host).wal.reader().entries(LogIndex::new(1), last, u64::MAX);
@@ -488,7 +488,7 @@ impl Cluster {
         panic!("no answer in ten seconds");
     }
 
-    /// Asks, and lets time pass until there is an answer.
+    /// Submits a command, and lets time pass until there is an answer.
     fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) -> Outcome {
         let ticket = self.ask(host, id, body);
         for _ in 0..100 {
@@ -500,7 +500,7 @@ impl Cluster {
         panic!("no answer in ten seconds");
     }
 
-    /// Gives a host an input, and all hosts what follows from it.
+    /// Gives a host an input, and delivers all messages that follow from it.
     fn give(&mut self, id: HostId, input: Input) {
         let mut waiting = std::collections::VecDeque::from([(id, input)]);
         while let Some((id, input)) = waiting.pop_front() {
@@ -628,7 +628,7 @@ fn id(number: u8) -> CommandId {
     CommandId::new([number; 16])
 }
 
-/// The host reports how full its disk is.
+/// The input by which a host reports how full its disk is.
 fn disk(disk: DiskState) -> Input {
     let status = HostStatus { disk, ..HostStatus::default() }.into();
     Input::Status { status, panic_open: None }
@@ -647,7 +647,7 @@ fn block_for(address: &str, seconds: u64) -> CommandBody {
     CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() }
 }
 
-/// Ten wrong passwords of a proven source.
+/// An observation of ten wrong passwords from a source that cannot have been spoofed.
 pub(super) fn attack(source: &str) -> Observation {
     let fact = AttackEvent::Observed(AttackObserved {
         source: source.parse().expect("an address"),

@@ -63,8 +63,8 @@ impl Node {
         self.drive(CoreInput::Transfer { to }, now, outputs);
     }
 
-    /// Starts a transfer without a requester, because this leader must go. Returns false if another
-    /// transfer is in progress.
+    /// Starts a transfer that no user has requested, because this leader must step down. Returns
+    /// false if another transfer is in progress.
     pub(super) fn go_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) -> bool {
         if self.transfer.is_some() {
             return false;
@@ -74,7 +74,7 @@ impl Node {
         true
     }
 
-    /// Whether a host could lead within moments; if not, why not.
+    /// Checks that a host could lead within moments. The error is the answer for the requester.
     pub(super) fn can_take_over(&self, to: HostId, now: Now) -> Result<(), Outcome> {
         let status = self.core.status();
         if !status.voters.contains(&to) {
@@ -114,7 +114,7 @@ impl Node {
         }
     }
 
-    /// Answers all that wait for the transfer.
+    /// Ends the transfer, and answers all requesters that wait for it.
     pub(super) fn end_transfer(&mut self, outcome: &Outcome, outputs: &mut Vec<Output>) {
         for requester in self.transfer.take().into_iter().flat_map(|transfer| transfer.waiting) {
             self.answer(requester, outcome.clone(), outputs);

@@ -63,8 +63,8 @@ pub enum WireError {
     Fact(#[from] codec::CodecError),
 }
 
-/// Encodes a command for the leader. The leader's own housekeeping does not travel and gives an
-/// empty body, which the receiver refuses.
+/// Encodes a command for the leader. The leader's own housekeeping commands are never sent. They
+/// would get an empty body, which the receiver refuses.
 pub fn encode_command(command: &Command) -> Vec<u8> {
     let Command { id, origin, observed_at, by, body } = command;
     let mut message = proto::Command::new();
@@ -88,7 +88,7 @@ fn fill(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
     }
 }
 
-/// The event that a command asks for, where hosts of every version look for it.
+/// Puts a command's event into the field in which hosts of every version expect it.
 fn fill_event(message: &mut proto::Command, event: &Event) {
     let Some(fact) = fact_of(event) else { return };
     if matches!(event, Event::Attack(_)) {
@@ -104,8 +104,8 @@ fn fill_event(message: &mut proto::Command, event: &Event) {
     }
 }
 
-/// Commands with a message of their own. Each repeats the actor for hosts that do not know
-/// `proto::Command::by`.
+/// Encodes the commands that have a protobuf message of their own. Each message repeats the actor
+/// for hosts that do not know `proto::Command::by`.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "the others travel as the event that they ask for, or are the leader's own housekeeping"
@@ -229,7 +229,7 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     Ok(Command { id: CommandId::new(id), origin, observed_at, by, body })
 }
 
-/// A command, and its actor as far as its own message names it.
+/// Decodes a command's body, and the actor if the body's own message names one.
 fn decode_body(
     body: proto::Command_oneof_body,
     expected_version: u64,
@@ -345,8 +345,8 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
     }
 }
 
-/// Encoding into memory cannot fail for messages without required fields; an empty message is
-/// refused by the receiver.
+/// Encodes a message. This cannot fail for messages without required fields. If it did, the
+/// receiver would refuse the empty result.
 fn bytes_of(message: &impl Message) -> Vec<u8> {
     message.write_to_bytes().unwrap_or_default()
 }
@@ -371,8 +371,8 @@ fn network(bytes: &[u8], prefix_length: u32) -> Result<IpNet, WireError> {
     IpNet::new(address(bytes)?, length).map_err(|_| WireError::Field("prefix length"))
 }
 
-/// The actor of a command. The cluster itself is not named, so that observations in the spool keep
-/// their bytes.
+/// Encodes the actor of a command. The field is left out for the cluster itself, so that
+/// observations in the spool keep their bytes.
 fn actor_message(by: &Actor) -> SingularPtrField<proto::Actor> {
     let mut message = proto::Actor::new();
     match by {
@@ -382,8 +382,8 @@ fn actor_message(by: &Actor) -> SingularPtrField<proto::Actor> {
     SingularPtrField::some(message)
 }
 
-/// Reads [`actor_message`]. A kind of a later version is refused: it must not pass for another
-/// actor.
+/// Decodes the result of [`actor_message`]. A kind of actor that only a later version knows is
+/// refused, so that it is not mistaken for another.
 fn read_actor(message: &proto::Actor) -> Result<Actor, WireError> {
     match &message.who {
         Some(proto::Actor_oneof_who::administrator(name)) => Ok(Actor::Administrator(Text::new(name))),
@@ -417,17 +417,17 @@ fn read_request(fact: &proto::Fact) -> Result<Option<Box<HttpRequest>>, WireErro
     Err(WireError::Field("identified"))
 }
 
-/// Encodes a caller for a request that is no command; `None` without a credential.
+/// Encodes the caller of a request that is not a command; `None` if the caller has no credential.
 pub fn encode_caller(caller: &Caller) -> Option<Vec<u8>> {
     requested_message(caller).map(|fact| bytes_of(&fact))
 }
 
-/// Reads [`encode_caller`].
+/// Decodes the result of [`encode_caller`].
 pub fn decode_caller(bytes: &[u8]) -> Result<Caller, WireError> {
     read_requested(&proto::Fact::parse_from_bytes(bytes)?)
 }
 
-/// The actor's name, as older hosts read it; empty: the cluster itself.
+/// Encodes the actor's name for older hosts. It is empty for the cluster itself.
 pub fn actor_bytes(by: &Actor) -> Vec<u8> {
     match by {
         Actor::System => Vec::new(),
@@ -435,7 +435,7 @@ pub fn actor_bytes(by: &Actor) -> Vec<u8> {
     }
 }
 
-/// Reads [`actor_bytes`].
+/// Decodes the result of [`actor_bytes`].
 pub fn actor(bytes: &[u8]) -> Actor {
     if bytes.is_empty() { Actor::System } else { Actor::Administrator(Text::new(bytes)) }
 }

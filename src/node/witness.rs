@@ -3,28 +3,28 @@
 use log_format::merkle::Hash;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 
-/// Whether a signature of a seal's hash is by this key.
+/// Whether `signature` is this key's signature of the seal's hash.
 pub fn is_signed(key: &[u8; 32], seal: &Hash, signature: &[u8]) -> bool {
     UnparsedPublicKey::new(&ED25519, key).verify(seal, signature).is_ok()
 }
 
-/// The key of this host.
+/// The key with which this host signs seals.
 pub struct WitnessKey(Ed25519KeyPair);
 
 impl WitnessKey {
-    /// The key of these 32 secret bytes.
+    /// Derives the key from 32 secret bytes.
     pub fn from_seed(seed: &[u8; 32]) -> Option<Self> {
         Ed25519KeyPair::from_seed_unchecked(seed).ok().map(Self)
     }
 
-    /// The key with which others check signatures.
+    /// The public key, with which other hosts check signatures.
     pub fn public(&self) -> [u8; 32] {
         let mut key = [0; 32];
         for (to, from) in key.iter_mut().zip(self.0.public_key().as_ref()) { *to = *from; }
         key
     }
 
-    /// Vouches for a seal.
+    /// Signs the hash of a seal.
     pub fn sign(&self, seal: &Hash) -> Vec<u8> {
         self.0.sign(seal).as_ref().to_vec()
     }

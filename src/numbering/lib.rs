@@ -26,7 +26,7 @@ pub use self::prefixes::Prefix;
 use self::region::Region;
 use self::spelling::{Number, Spelling, plain};
 
-/// A shorter number is an extension or a service at home.
+/// The minimum length of a full number. A shorter one is an extension or a domestic service number.
 pub const MIN_DIGITS: usize = 7;
 /// The minimum number of digits, including the calling code, of a foreign number that no plan
 /// lists.
@@ -39,7 +39,7 @@ const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN
 #[derive(Clone)]
 pub struct Plan {
     home: Option<&'static Region>,
-    /// The home, and the countries that are treated like it.
+    /// The home country, and the countries that are treated like it.
     free: Vec<&'static Region>,
     format: TrunkFormat,
     emergency: BTreeSet<&'static str>,
@@ -48,9 +48,9 @@ pub struct Plan {
 /// How a system writes numbers for its carriers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrunkFormat {
-    /// What may stand before a number.
+    /// The prefixes that may precede a number.
     pub prefixes: Vec<String>,
-    /// Whether a calling code may come without a plus or an exit code.
+    /// Whether numbers may begin with a calling code that has no plus or exit code before it.
     pub is_e164: bool,
     /// Whether domestic calls have confirmed this format.
     pub is_confirmed: bool,
@@ -59,18 +59,17 @@ pub struct TrunkFormat {
 /// How one domestic number was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Written {
-    /// The prefix before the number.
     pub prefix: String,
-    /// Whether it had its calling code without a plus or an exit code.
+    /// Whether the number began with its calling code, without a plus or an exit code.
     pub is_e164: bool,
 }
 
-/// What a dialled number is.
+/// The classification of a dialled number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reading {
-    /// An ordinary or a short number at home, or one of a country that is treated like the home.
+    /// An ordinary or short domestic number, or a number of a country that is treated like the home
+    /// country.
     AtHome,
-    /// A foreign or premium number.
     Costly(Costly),
     /// The number may be domestic or costly.
     Unreadable,
@@ -79,7 +78,7 @@ pub enum Reading {
 /// A foreign or premium number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Costly {
-    /// The number's destination.
+    /// The destination that the number belongs to.
     pub toll: Toll,
     /// How many of the number's last digits do not affect the destination.
     pub rest: usize,
@@ -89,27 +88,27 @@ pub struct Costly {
     pub is_certain: bool,
     /// Whether no plan lists the number, and it would be domestic under some prefix.
     pub is_doubtful: bool,
-    /// Whether it ends in an emergency number.
+    /// Whether the number ends in an emergency number.
     pub may_be_emergency: bool,
 }
 
 impl Plan {
-    /// A country without a numbering plan is left out.
+    /// Creates a plan. Countries without a known numbering plan are ignored.
     pub fn new(home: Option<Country>, always: &[Country], format: TrunkFormat) -> Self {
         let home = home.and_then(Region::of);
         let free = always.iter().copied().filter_map(Region::of).chain(home).collect();
         Self { home, free, format, emergency: region::emergency_numbers(home) }
     }
 
-    /// A number that ends in one of these may be an emergency call.
+    /// The emergency numbers. A dialled number that ends in one of them may be an emergency call.
     pub fn emergency_numbers(&self) -> impl Iterator<Item = &'static str> {
         self.emergency.iter().copied()
     }
 }
 
-/// The home of a system that shows `own_number` as its caller id in a call to `dialled`. The
-/// evidence must be a plus: either before the own number, or before a dialled number with the same
-/// calling code.
+/// Infers the home country of a system that shows `own_number` as its caller id in a call to
+/// `dialled`. This needs a plus: either before `own_number`, or before a dialled number with the
+/// same calling code.
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
     let assigned = |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
     let own_number = plain(own_number);
@@ -121,26 +120,26 @@ pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
     if called.region.country == country { country } else { None }
 }
 
-/// Whether a system with this own number may be at home in that country.
+/// Whether `country` can be the home country of a system with this caller id.
 pub fn may_be_at_home(own_number: &str, country: Country) -> bool {
     let plan = Plan::new(Some(country), &[], TrunkFormat::default());
     let (reading, written) = plan.examine(own_number);
     reading == Reading::AtHome && written.is_some_and(|written| written.prefix.is_empty())
 }
 
-/// Whether telephone numbers of this country are known.
+/// Whether this country's numbering plan is known.
 pub fn has_plan(country: Country) -> bool {
     Region::of(country).is_some()
 }
 
-/// Whether no thief could earn from calls to this destination.
+/// Whether calls to this destination are too cheap for toll fraud.
 pub fn is_cheap(toll: Toll) -> bool {
     static COUNTRIES: LazyLock<BTreeSet<Country>> =
         LazyLock::new(|| CHEAP.split(' ').filter_map(Country::read).collect());
     !toll.is_premium && toll.country.is_some_and(|country| COUNTRIES.contains(&country))
 }
 
-/// Which destinations are closed to a server.
+/// The destinations that a server may not call.
 #[derive(Debug, Clone, Copy)]
 pub struct Closed<'a> {
     /// Whether all foreign and premium destinations are closed.
@@ -150,7 +149,7 @@ pub struct Closed<'a> {
 }
 
 impl Closed<'_> {
-    /// Whether calls to this destination are stopped.
+    /// Whether calls to this destination are blocked.
     pub fn has(self, toll: Toll) -> bool {
         let is_new = |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
         let stops = |stop: &TollStop| stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_new);

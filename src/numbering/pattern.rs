@@ -1,7 +1,8 @@
-//! A pattern of libphonenumber, which also tells whether some digits can begin a match.
+//! A number pattern of libphonenumber that can also test whether some digits are the beginning of a
+//! match.
 //!
-//! The crate's own matching accepts a number that only begins like a valid one, and compiles its
-//! patterns again as soon as more than a hundred are in use.
+//! The library's own matching accepts a number that only begins like a valid one, and recompiles
+//! its patterns as soon as more than a hundred are in use.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -14,7 +15,7 @@ use regex_automata::util::{start, syntax};
 pub(crate) struct Pattern(Option<(DFA, Mutex<Cache>)>);
 
 impl Pattern {
-    /// Matches what any of these does.
+    /// Compiles a pattern that matches if any of these regular expressions does.
     pub(crate) fn any_of<'a>(sources: impl IntoIterator<Item = &'a str>) -> Self {
         let sources = Vec::from_iter(sources);
         let syntax = syntax::Config::new().unicode(false).ignore_whitespace(true);
@@ -36,7 +37,8 @@ impl Pattern {
         self.after(digits, |_, _, _| true)
     }
 
-    /// Asks `judge` about the state after these digits, unless no match begins with them.
+    /// Runs the automaton over these digits, and passes its state to `judge`. Returns false if no
+    /// match begins with them.
     fn after(&self, digits: &str, judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool) -> bool {
         let Some((automaton, cache)) = &self.0 else { return false };
         let cache = &mut *cache.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,5 +1,6 @@
-//! A plan as a list of prefixes, for a filter that can only compare the first bytes of a number.
-//! It stops no valid number at home, and misses some that [`Plan::read`] finds.
+//! Turns a plan into a list of prefixes, for a packet filter that can only compare the first bytes
+//! of a number. The list blocks no valid domestic number, and misses some costly ones that
+//! [`Plan::read`] finds.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,24 +11,24 @@ use crate::{Closed, MIN_DIGITS, Plan, UNASSIGNED_DIGITS};
 
 /// How a plus is written in a URI.
 const PLUSES: [&str; 3] = ["+", "%2B", "%2b"];
-/// The most exit codes. Some countries have one for each of a hundred carriers.
+/// The maximum number of exit codes. Some countries have one for each of a hundred carriers.
 const MAX_EXITS: usize = 12;
-/// Beyond this many prefixes, those for further leads are left out.
+/// Once the list is longer than this, it gets no prefixes for further leads (such as `*67`).
 const MAX_PREFIXES: usize = 2_048;
-/// The digits of a North American number.
+/// The length of a North American number.
 const NANP_DIGITS: usize = 10;
 
-/// The beginning of a dialled number. In a list, the first one that fits decides.
+/// The beginning of a dialled number. In a list, the first prefix that matches decides.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix {
     pub text: String,
     /// The prefix matches only if at least this many digits follow it.
     pub digits: usize,
-    /// Whether such a number is stopped.
+    /// Whether a number with this prefix is blocked.
     pub is_toll: bool,
 }
 
-/// The first digits of international numbers, each with whether they are stopped.
+/// The first digits of international numbers, each with whether such numbers are blocked.
 type Verdicts = BTreeMap<String, bool>;
 
 impl Plan {
@@ -117,7 +118,8 @@ impl Plan {
         all
     }
 
-    /// The shortest exit codes of the home, and all that a carrier takes beside them.
+    /// The exit codes to match: 00, the shortest ones of the home country, a plus, and the empty
+    /// one if the trunk uses E.164.
     fn exits(&self, home: &Region) -> Vec<String> {
         let mut all = vec![COMMON_EXIT.to_owned()];
         let mut starts = vec![String::new()];
@@ -139,7 +141,7 @@ impl Plan {
         self.home_regions().any(|region| region.ordinary().can_begin(digits))
     }
 
-    /// Whether a valid number at home may begin like this, without an exit code.
+    /// Whether a valid domestic number may begin with this text, without an exit code.
     fn may_begin_domestic(&self, home: &Region, text: &str) -> bool {
         let code = home.code().to_string();
         let bare = self.takes_bare_numbers().then_some("");
@@ -158,7 +160,8 @@ fn areas(code: u16) -> Vec<String> {
     all.map(|area: u16| area.to_string()).collect()
 }
 
-/// Whether a text that begins with this exit code may also be a call home through another one.
+/// Whether a text that begins with this exit code may also be a call to the home country through
+/// another exit code.
 fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
     let begins_longer =
         !exit.is_empty() && text.get(..=exit.len()).is_some_and(|start| home.exits().can_begin(start));
@@ -172,7 +175,7 @@ fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
     begins_longer || is_exit || (1..=MAX_EXIT).filter(|length| *length != exit.len()).any(calls_home)
 }
 
-/// A prefix as it is dialled, and with the escapes of a URI.
+/// Returns a prefix both as it is dialled and percent-encoded as in a URI.
 fn as_in_uri(prefix: &str) -> Vec<String> {
     let mut both = vec![prefix.to_owned(), prefix.replace('#', "%23").replace('+', "%2B")];
     both.dedup();

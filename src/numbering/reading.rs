@@ -6,10 +6,11 @@ use crate::region::{Region, SPLIT_CODES};
 use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, plain};
 use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
 
-/// How many digits after the calling code decide a premium rate, or a country of [`SPLIT_CODES`].
+/// How many digits after the calling code determine whether a number is premium-rate, or which
+/// country of [`SPLIT_CODES`] it belongs to.
 const DECIDING_DIGITS: usize = 4;
 
-/// A number, and how many characters stand before it.
+/// A number with its offset in the dialled text.
 type Placed = (usize, Number);
 
 impl Plan {
@@ -50,7 +51,8 @@ impl Plan {
         }
     }
 
-    /// Where the number may begin: after each known prefix, the longest first, and at the start.
+    /// The offsets at which the number may begin: after each known prefix, the longest first, and
+    /// at the start.
     fn starts_in(&self, text: &str) -> Vec<usize> {
         let fitting = self.format.prefixes.iter().filter(|prefix| text.starts_with(prefix.as_str()));
         let mut starts = Vec::from_iter(fitting.map(String::len).chain([0]));
@@ -64,18 +66,20 @@ impl Plan {
         numbers.into_iter().map(|number| (start, number)).collect()
     }
 
-    /// Whether it is a valid number at home, and has no premium rate.
+    /// Whether this is a valid domestic number without a premium rate.
     fn is_domestic(&self, number: &Number) -> bool {
         self.home_regions().any(|region| {
             region.code() == number.region.code() && region.ordinary().matches(&number.national)
         })
     }
 
-    /// The likeliest reading of a text that is no domestic number. `first` are the numbers at its
-    /// start, and `later` those after a service code, an outside line or the choice of a carrier.
+    /// The likeliest reading of a text that is not a domestic number. `first` are the candidates at
+    /// its start, and `later` those after a service code, an outside-line prefix or a carrier
+    /// selection code.
     fn likeliest<'a>(&self, text: &str, first: &'a [Placed], later: &'a [Placed]) -> Option<&'a Placed> {
         let has_sign_before = |at: usize| text.get(..at).is_some_and(|lead| !is_digits(lead));
-        // Any digits have some number at their end, so something must show where this one begins.
+        // The end of any string of digits can be read as some number, so a later candidate needs a
+        // sign of where it begins.
         let is_marked = |(at, number): &&Placed| {
             let follows_code = has_sign_before(*at) && number.spelling != Spelling::E164;
             let follows_sign = text.get(..*at).is_some_and(|lead| lead.ends_with(['*', '#']));
@@ -95,7 +99,7 @@ impl Plan {
             })
     }
 
-    /// Whether a number that no plan lists may lead somewhere all the same.
+    /// Whether a number that no plan lists may still be reachable.
     fn is_plausible(&self, number: &Number) -> bool {
         let digits = number.region.code().to_string().len() + number.national.len();
         match number.spelling {
@@ -105,7 +109,8 @@ impl Plan {
         }
     }
 
-    /// Whether a number of the home's calling code has its area code, and is written as usual.
+    /// Whether a number with the home country's calling code includes its area code, and is written
+    /// in the usual way.
     fn is_whole(&self, number: &Number) -> bool {
         self.home.is_some_and(|home| {
             let is_usual = number.spelling != Spelling::Bare || home.is_bare_usual();
@@ -117,8 +122,8 @@ impl Plan {
     fn may_be_prefixed(&self, text: &str, (at, number): &Placed, foreign: Option<&Placed>) -> bool {
         let is_foreign_after_all =
             foreign.is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
-        // Carriers ignore digits after a whole number, so a thief may add a domestic one to his
-        // own.
+        // Carriers ignore digits after a complete number, so a fraudster may append a domestic
+        // number to a foreign one.
         let follows_whole_number = || {
             let mut heads =
                 (E164_DIGITS..=*at).flat_map(|end| self.numbers_in(text.get(..end).unwrap_or_default()));
@@ -127,7 +132,8 @@ impl Plan {
         !is_foreign_after_all && self.is_domestic(number) && self.is_whole(number) && !follows_whole_number()
     }
 
-    /// Whether such a guess is likelier than the foreign number.
+    /// Whether the guess of a domestic number behind an unknown prefix is likelier than the foreign
+    /// number.
     fn outweighs(&self, (guess_at, guess): &Placed, placed @ (at, foreign): &Placed) -> bool {
         let is_confirmed = self.format.is_confirmed;
         if foreign.is_assigned() {
@@ -186,13 +192,14 @@ fn has_rates_of(one: &Region, other: &Region) -> bool {
     one.code() == other.code() && (is_alike || !SPLIT_CODES.contains(&one.code()))
 }
 
-/// Whether a number would begin within the exit code of another, whose second zero looks like a
-/// national prefix.
+/// Whether the offset `at` is within the exit code of a foreign number. The second zero of 00 looks
+/// like a national prefix.
 fn is_in_exit(at: usize, (start, foreign): &Placed) -> bool {
     (*start..=start + foreign.exit_length().unwrap_or_default()).contains(&at)
 }
 
-/// Whether digits that no plan lists are a number without its area code, or one of a new range.
+/// Whether digits that no plan lists are a local number without its area code, or a number in a
+/// newly assigned range.
 fn is_local(text: &str, numbers: &[Placed]) -> bool {
     let is_in_new_range = |(_, number): &Placed| {
         let is_national = matches!(number.spelling, Spelling::National | Spelling::Bare);

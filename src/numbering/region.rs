@@ -1,4 +1,5 @@
-//! What libphonenumber knows of each country and of each network without one.
+//! The data of libphonenumber about each country, and about networks without a country, such as
+//! satellites.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{LazyLock, OnceLock};
@@ -11,13 +12,13 @@ use crate::pattern::Pattern;
 
 /// The calling code of the North American plan.
 pub(crate) const NANP: u16 = 1;
-/// The codes whose countries have different rates.
+/// The calling codes that are shared by countries with different rates.
 pub(crate) const SPLIT_CODES: [u16; 2] = [NANP, 7];
-/// The longest exit code, with the choice of a carrier in it.
+/// The maximum length of an exit code, including a carrier selection code.
 pub(crate) const MAX_EXIT: usize = 8;
 /// A line for each region: its code, and its emergency numbers.
 const EMERGENCY_NUMBERS: &str = include_str!("emergency.txt");
-/// A three-digit emergency number that this many regions have is never stopped in any region.
+/// A three-digit emergency number that this many regions have is never blocked in any region.
 const WIDESPREAD: usize = 10;
 
 /// The regions of each calling code, its main one first.
@@ -107,13 +108,13 @@ impl Region {
         areas.matches(national)
     }
 
-    /// Whether any of its numbers has this many digits.
+    /// Whether any of the region's numbers has this many digits.
     pub(crate) fn has_length(&self, digits: usize) -> bool {
         let kinds = self.ordinary_kinds().chain(self.data.descriptors().premium_rate());
         kinds.flat_map(Descriptor::possible_length).any(|length| usize::from(*length) == digits)
     }
 
-    /// A fixed and a mobile number.
+    /// The region's example numbers: one for a fixed line and one for a mobile.
     fn examples(&self) -> impl Iterator<Item = &'static str> {
         let kinds = self.data.descriptors();
         [kinds.fixed_line(), kinds.mobile()].into_iter().flatten().filter_map(Descriptor::example)
@@ -125,7 +126,7 @@ impl Region {
         self.examples().map(str::len).min().unwrap_or_default()
     }
 
-    /// Whether people there write whole numbers without a national prefix.
+    /// Whether full numbers are usually written without a national prefix in this region.
     pub(crate) fn is_bare_usual(&self) -> bool {
         let is_bare = |example: &str| {
             let fits = |format: &&Format| {
@@ -155,7 +156,8 @@ pub(crate) fn emergency_numbers_of(id: &str) -> impl Iterator<Item = &'static st
     line.into_iter().flat_map(|line| line.split(' ').skip(1))
 }
 
-/// The emergency numbers of a home, and the widespread ones, which apply even if the home is wrong.
+/// The emergency numbers of the home country, and the widespread ones, which apply even if the home
+/// country is set wrongly.
 pub(crate) fn emergency_numbers(home: Option<&Region>) -> BTreeSet<&'static str> {
     static EVERYWHERE: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let lines = EMERGENCY_NUMBERS.lines().filter(|line| !line.starts_with('#'));

@@ -1,9 +1,10 @@
-//! The ways in which some digits can be a telephone number, without anything before it.
+//! Finds the ways to read a string of digits as a telephone number that begins at its first
+//! character.
 
 use crate::region::{MAX_EXIT, NANP, Region};
 use crate::{MIN_DIGITS, Plan};
 
-/// SIP carriers take this exit code in all countries.
+/// The exit code that SIP carriers accept in all countries.
 pub(crate) const COMMON_EXIT: &str = "00";
 /// The exit code of North America. Elsewhere these digits also begin area codes.
 pub(crate) const AMERICAN_EXIT: &str = "011";
@@ -26,12 +27,13 @@ pub(crate) enum Spelling {
 pub(crate) struct Number {
     pub(crate) region: &'static Region,
     pub(crate) national: String,
-    /// What stands before the national number.
+    /// What precedes the national number.
     pub(crate) spelling: Spelling,
 }
 
 impl Number {
-    /// The number need not be assigned: thieves favour ranges that no plan lists.
+    /// Parses digits that begin with a calling code. The number need not be assigned, since
+    /// fraudsters favour ranges that no plan lists.
     pub(crate) fn with_code(digits: &str, spelling: Spelling) -> Option<Self> {
         (!digits.starts_with('0') && is_digits(digits)).then_some(())?;
         (1..=3).find_map(|length| {
@@ -109,10 +111,11 @@ impl Plan {
     }
 }
 
-/// The national number, as far as the digits have a prefix or the choice of a carrier before it.
+/// The possible national numbers after removing a national prefix or a carrier selection code;
+/// empty if the digits begin with neither.
 fn without_national_prefix(home: &Region, digits: &str) -> Vec<String> {
     let plain = home.data.national_prefix().and_then(|prefix| digits.strip_prefix(prefix));
-    // The crate's patterns are slow, and in North America they only complete local numbers.
+    // The library's patterns are slow, and in North America they only complete local numbers.
     let pattern = if home.code() == NANP { None } else { home.data.national_prefix_for_parsing() };
     let parsed = pattern.and_then(|pattern| pattern.captures(digits)).and_then(|groups| {
         let whole = groups.get(0).filter(|whole| whole.start() == 0 && !whole.as_str().is_empty())?;
@@ -130,7 +133,8 @@ pub(crate) fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The user of a URI without its escapes, its visual separators, and a last `#`.
+/// Normalises the user part of a URI: decodes its escapes, and removes visual separators and a
+/// trailing `#`.
 pub(crate) fn plain(dialled: &str) -> String {
     const ESCAPES: [(&str, &str); 4] = [("%2B", "+"), ("%23", "#"), ("%2A", "*"), ("%20", "")];
     let mut text = dialled.to_ascii_uppercase();

@@ -17,7 +17,8 @@ fn behind(home: &str, prefix: &str, is_e164: bool) -> Plan {
     Plan::new(Country::read(home), &[], format)
 }
 
-/// The destination, nothing at home, or a question mark.
+/// The destination of a costly number, an empty text for a domestic one, or `?` for an unreadable
+/// one.
 fn read(plan: &Plan, dialled: &str) -> String {
     match plan.read(dialled) {
         Reading::AtHome => String::new(),
@@ -26,7 +27,7 @@ fn read(plan: &Plan, dialled: &str) -> String {
     }
 }
 
-/// What the rules of a port do with these prefixes.
+/// Whether the packet filter would block this number with these prefixes.
 fn is_refused(plan: &Plan, prefixes: &[Prefix], dialled: &str) -> bool {
     let fits = |prefix: &&Prefix| {
         let rest = dialled.strip_prefix(&prefix.text);

@@ -25,7 +25,7 @@ pub use self::write::{Begun, Writer, new_attribute, text_attribute};
 
 /// Marks a request.
 pub const NLM_F_REQUEST: u16 = 1;
-/// Asks for an answer also if all goes well.
+/// Asks for an acknowledgement even if the request succeeds.
 pub const NLM_F_ACK: u16 = 4;
 /// Asks for all objects of a kind.
 pub const NLM_F_DUMP: u16 = 0x300;
@@ -33,22 +33,22 @@ pub const NLM_F_DUMP: u16 = 0x300;
 pub const NLM_F_EXCL: u16 = 0x200;
 /// Creates an object if it is missing.
 pub const NLM_F_CREATE: u16 = 0x400;
-/// Marks an attribute whose value is attributes.
+/// Marks an attribute that contains other attributes.
 pub const NLA_F_NESTED: u16 = 0x8000;
 
-/// Bytes of an `nlmsghdr`.
+/// The size of an `nlmsghdr`.
 const HEADER_BYTES: usize = 16;
 /// Everything in netlink begins at a multiple of this.
 const ALIGNMENT: usize = 4;
 /// The size of the receive buffer. The kernel fills 32 KiB at a time, unless one message has more.
 const DATAGRAM_BYTES: usize = 64 << 10;
-/// The most datagrams of one answer. That is enough for a full internet routing table.
+/// The maximum number of datagrams in one answer. That is enough for a full internet routing table.
 const MAX_DATAGRAMS: usize = 65_536;
-/// The most attempts at a dump, which restarts if the list changes while it is read.
+/// The maximum number of attempts at a dump, which restarts if the list changes while it is read.
 const MAX_DUMP_ATTEMPTS: usize = 16;
 
-/// Sends a request on a socket of its own, and parses each message of the answer with `read`.
-/// The protocol `None` is that of interfaces, addresses and routes.
+/// Sends a request on a socket of its own, and parses each message of the answer with `read`. The
+/// protocol `None` means `NETLINK_ROUTE`, for interfaces, addresses and routes.
 pub fn query<T>(
     protocol: Option<Protocol>,
     (kind, flags): (u16, u16),

@@ -18,7 +18,8 @@ use procfs_core::process::MountInfo;
 pub use procfs_core::process::Stat;
 use procfs_core::{ExplicitSystemInfo, FromRead, FromReadSI, KernelStats, LoadAverage, Meminfo};
 
-/// The most lines that are read of one table of sockets. Those that listen come first.
+/// The maximum number of lines that are read from one table of sockets. Listening sockets come
+/// first.
 const MAX_SOCKETS: usize = 65_536;
 /// Made-up system information. The parsers that are called here use only its byte order.
 const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
@@ -33,11 +34,10 @@ const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
 pub struct Mount {
     /// What is mounted, such as `/dev/sda1`.
     pub source: String,
-    /// Where it is mounted.
     pub mount_point: PathBuf,
-    /// The type of its file system.
+    /// The file system's type.
     pub kind: String,
-    /// The numbers of its device, such as `8:1`.
+    /// The device's major and minor number, such as `8:1`.
     pub device: String,
     /// Whether the mount or its file system is read-only.
     pub is_read_only: bool,
@@ -45,8 +45,8 @@ pub struct Mount {
     pub options: Vec<String>,
 }
 
-/// The mounts that this process sees, in the kernel's order. No file system is asked, so none can
-/// hang.
+/// The mounts that this process sees, in the kernel's order. No file system is accessed, so a hung
+/// one cannot block the call.
 pub fn mounts() -> io::Result<Vec<Mount>> {
     Ok(mounts_in(&fs::read("/proc/self/mountinfo")?))
 }
@@ -67,7 +67,8 @@ fn mounts_in(table: &[u8]) -> Vec<Mount> {
     table.split(|byte| *byte == b'\n').filter_map(mount).collect()
 }
 
-/// The parser takes only UTF-8. So bytes beyond ASCII get the escape that the kernel gives a space.
+/// Escapes bytes beyond ASCII in octal, as the kernel escapes a space, because the parser accepts
+/// only UTF-8.
 fn escaped(line: &[u8]) -> String {
     let mut text = String::with_capacity(line.len());
     for byte in line {
@@ -79,7 +80,8 @@ fn escaped(line: &[u8]) -> String {
     text
 }
 
-/// The parser leaves the kernel's escapes: a backslash and three octal digits.
+/// Decodes the kernel's escapes (a backslash and three octal digits), which the parser leaves in
+/// place.
 fn unescaped(field: &str) -> Vec<u8> {
     let mut parts = field.split('\\');
     let mut bytes = Vec::from(parts.next().unwrap_or_default());
@@ -95,7 +97,7 @@ fn unescaped(field: &str) -> Vec<u8> {
 #[derive(Debug, Clone, Copy)]
 pub struct Memory {
     pub total_bytes: u64,
-    /// What programs can get without swapping.
+    /// The memory that programs can get without swapping.
     pub available_bytes: Option<u64>,
 }
 
@@ -108,7 +110,6 @@ pub fn memory() -> io::Result<Memory> {
 /// The clock ticks of all processors since the boot.
 #[derive(Debug, Clone, Copy)]
 pub struct ProcessorTicks {
-    /// How many processors there are.
     pub processors: usize,
     /// The ticks in which a processor had work. Waiting for a disk does not count.
     pub busy: u64,
@@ -143,7 +144,7 @@ pub fn load_average() -> Option<[f64; 3]> {
     Some([load.one, load.five, load.fifteen].map(|load| (f64::from(load) * 100.0).round() / 100.0))
 }
 
-/// Reads the file `stat` of a process or a thread; `None` if that has ended.
+/// Reads the file `stat` of a process or a thread; `None` if the process or thread has ended.
 pub fn stat(file: &Path) -> Option<Stat> {
     Stat::from_read(File::open(file).ok()?).ok()
 }
@@ -151,15 +152,12 @@ pub fn stat(file: &Path) -> Option<Stat> {
 /// A socket of this network namespace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Socket {
-    /// Its own end.
     pub local: SocketAddr,
-    /// The other end.
     pub remote: SocketAddr,
-    /// Whether it waits for connections, or for datagrams from any sender.
+    /// Whether the socket waits for connections, or for datagrams from any sender.
     pub is_listening: bool,
-    /// Whether it is connected.
     pub is_established: bool,
-    /// The number by which a process's open files name it.
+    /// The inode by which the socket appears among a process's open files.
     pub inode: u64,
 }
 
@@ -170,7 +168,8 @@ pub fn sockets(protocol: Protocol) -> impl Iterator<Item = Socket> {
     tables.into_iter().flatten().flat_map(lines).filter_map(move |line| socket_in(&line, protocol))
 }
 
-/// The table of UDP has the columns and the states of that of TCP.
+/// Parses one line of a table of sockets. The UDP table has the same columns and states as the TCP
+/// table.
 fn socket_in(line: &str, protocol: Protocol) -> Option<Socket> {
     let with_heading = format!("\n{line}");
     let entry = TcpNetEntries::from_read(with_heading.as_bytes(), &SYSTEM).ok()?.0.pop()?;

@@ -1,5 +1,5 @@
-//! Replaces a file in one step: a reader, and a machine after a power cut, find the old contents or
-//! the new ones.
+//! Replaces a file atomically. A reader, or the machine after a power cut, finds either the old
+//! contents or the new ones.
 
 #![expect(clippy::disallowed_methods, reason = "this shell writes files")]
 
@@ -12,31 +12,32 @@ use tempfile::NamedTempFile;
 
 /// The mode of a file that only its owner may read.
 pub const PRIVATE: u32 = 0o600;
-/// The mode that leaves all to the umask.
+/// The default mode, which only the umask restricts.
 pub const USUAL: u32 = 0o666;
 
-/// Replaces a file, and waits until the disk has it.
+/// Replaces a file atomically, and syncs it to the disk.
 pub fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     Draft::beside(path, mode)?.commit(bytes)
 }
 
-/// The next version of a file. It is removed if it is dropped.
+/// A temporary file with the next version of a file. It is removed if it is dropped without a
+/// commit.
 ///
-/// Its name is fixed, so the next draft takes the place of one that a killed process has left.
-/// Callers must not replace one file from two threads at once.
+/// Its name is fixed, so the next draft replaces one that a killed process has left. Callers must
+/// not replace one file from two threads at once.
 pub struct Draft {
     file: NamedTempFile,
     destination: PathBuf,
 }
 
 impl Draft {
-    /// A draft with the name of its destination and the ending `.new`.
+    /// Creates a draft with the name of its destination and the suffix `.new`.
     pub fn beside(destination: &Path, mode: u32) -> io::Result<Self> {
         Self::at(&destination.with_added_extension("new"), destination, mode)
     }
 
-    /// A draft with another name in the folder of its destination. A link of that name is removed,
-    /// never followed.
+    /// Creates a draft at `path`, which must be in the folder of its destination. A link of that
+    /// name is removed, never followed.
     pub fn at(path: &Path, destination: &Path, mode: u32) -> io::Result<Self> {
         match fs::remove_file(path) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
@@ -55,7 +56,7 @@ impl Draft {
         self.file.as_file()
     }
 
-    /// Fills the draft, puts it in its place, and waits until the disk has both.
+    /// Writes the draft, renames it to its destination, and syncs both the contents and the rename.
     pub fn commit(self, bytes: &[u8]) -> io::Result<()> {
         self.file().write_all(bytes)?;
         self.file().sync_all()?;
@@ -63,8 +64,8 @@ impl Draft {
         File::open(folder_of(&self.destination))?.sync_all()
     }
 
-    /// Like [`Self::commit`] without waiting for the disk, for a file that means nothing after a
-    /// power cut.
+    /// Writes and renames the draft without syncing, for a file that is not needed after a power
+    /// cut.
     pub fn commit_without_sync(self, bytes: &[u8]) -> io::Result<()> {
         self.file().write_all(bytes)?;
         self.file.persist(&self.destination)?;

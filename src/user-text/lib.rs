@@ -13,14 +13,14 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 pub struct Decoded<'a> {
     /// The text without its byte-order mark, with line feeds, and with U+FFFD for bad bytes.
     pub text: Cow<'a, str>,
-    /// The first line that is not text.
+    /// The first line that is not valid text.
     pub bad_line: Option<BadLine>,
 }
 
-/// A line that is not text. Its message says what to do.
+/// A line that is not valid text. The error message says what to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BadLine {
-    /// The line, from 1 on.
+    /// The line number, counted from 1.
     pub number: usize,
     /// The cause and the remedy.
     pub advice: &'static str,
@@ -36,7 +36,8 @@ pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     if text.contains('\r') {
         text = text.replace("\r\n", "\n").replace('\r', "\n").into();
     }
-    // A zero is valid UTF-8, but no editor shows it, and a parser would only quote it.
+    // A NUL is valid UTF-8 but counts as an error, since no editor shows it and a parser would only
+    // quote it.
     let zero = text.find('\0').map(|place| (place, ZERO_BYTES));
     let replaced = if has_bad_bytes { text.find(char::REPLACEMENT_CHARACTER) } else { None };
     let bad_line = zero.or(replaced.map(|place| (place, BAD_BYTES))).map(|(place, advice)| {
@@ -46,14 +47,14 @@ pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     Decoded { text, bad_line }
 }
 
-/// For input that is too long to hold or stays open: converts UTF-16 as it arrives, so that the
-/// caller can split it into lines, and [`decode`] each.
+/// Converts UTF-16 to UTF-8 as it arrives, for input that is too long for memory or stays open. The
+/// caller splits the result into lines and passes each to [`decode`].
 pub fn stream(input: impl Read) -> impl BufRead {
     BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
 impl<'a> Decoded<'a> {
-    /// The text, if all of the file is text.
+    /// Returns the text, or the first bad line if there is one.
     pub fn whole(self) -> Result<Cow<'a, str>, BadLine> {
         self.bad_line.map_or(Ok(self.text), Err)
     }

@@ -31,31 +31,31 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
         return Err(Inadmissible::Misdirected { to: message.to });
     }
     match message.msg_type {
-        MessageType::MsgAppend => well_formed(has_term(message) && entries_hang_together(message)),
+        MessageType::MsgAppend => require_well_formed(has_term(message) && has_consistent_entries(message)),
         // A follower's raft would forward the read request in the name of the original sender,
         // which the leader would reject as forged. The sender retries a dropped request.
         MessageType::MsgReadIndex => {
-            well_formed(message.entries.len() == 1)?;
+            require_well_formed(message.entries.len() == 1)?;
             core.leads().then_some(()).ok_or(Inadmissible::NotLeader)
         }
         // A vote may make this host leader, and raft panics on a leader whose log is not durable.
         MessageType::MsgRequestVoteResponse | MessageType::MsgRequestPreVoteResponse => {
-            well_formed(has_term(message))?;
+            require_well_formed(has_term(message))?;
             core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
         }
         // A request to take over leadership also needs a durable log. Besides, raft would search
         // entries that are not durable for membership changes.
         MessageType::MsgTimeoutNow => {
-            well_formed(has_term(message))?;
+            require_well_formed(has_term(message))?;
             core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
         }
-        MessageType::MsgSnapshot => well_formed(has_term(message) && snapshot::is_sound(message)),
+        MessageType::MsgSnapshot => require_well_formed(has_term(message) && snapshot::is_sound(message)),
         MessageType::MsgAppendResponse
         | MessageType::MsgRequestVote
         | MessageType::MsgHeartbeat
         | MessageType::MsgHeartbeatResponse
         | MessageType::MsgReadIndexResp
-        | MessageType::MsgRequestPreVote => well_formed(has_term(message)),
+        | MessageType::MsgRequestPreVote => require_well_formed(has_term(message)),
         // These messages are local to a host, or are proposals, which hosts forward on another
         // layer.
         MessageType::MsgHup
@@ -68,16 +68,16 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
     }
 }
 
-fn well_formed(holds: bool) -> Result<(), Inadmissible> {
+fn require_well_formed(holds: bool) -> Result<(), Inadmissible> {
     holds.then_some(()).ok_or(Inadmissible::Malformed)
 }
 
-/// Raft treats a message without a term as one of its own.
+/// Whether the message has a term. Raft would treat a message without one as a local message.
 fn has_term(message: &Message) -> bool {
     message.term != 0
 }
 
-fn entries_hang_together(message: &Message) -> bool {
+fn has_consistent_entries(message: &Message) -> bool {
     let indexes = message.entries.iter().map(|entry| entry.index);
     let expected = message.index.saturating_add(1)..;
     indexes.zip(expected).all(|(index, expected)| index == expected)

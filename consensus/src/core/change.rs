@@ -63,7 +63,8 @@ impl Core {
         }
     }
 
-    /// Sets the snapshot for the removed beginning of the log, if it fits the log.
+    /// Drops the log up to `base` and keeps `snapshot` in its place. Ignores a snapshot that does
+    /// not match the log.
     pub(super) fn retire(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
         let log = self.node.store();
         // After a fetched snapshot, chapters are compared one by one. Until they reach the
@@ -86,8 +87,8 @@ impl Core {
         self.node.mut_store().retire(base, snapshot);
     }
 
-    /// Whether the log would restart at this snapshot. Then all chapters in its manifest must be
-    /// fetched first.
+    /// Whether raft would replace the log with this snapshot. If so, all chapters in the snapshot's
+    /// manifest must be fetched first.
     pub(super) fn must_fetch(&self, message: &Message) -> bool {
         #[cfg(bug = "snapshot_unfetched")]
         if log_format::planted::is_on("snapshot_unfetched") {
@@ -101,7 +102,7 @@ impl Core {
     }
 
     pub(super) fn park(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
-        self.take_part_in(&mut message);
+        self.add_self_as_learner(&mut message);
         match self.parked.park(message) {
             Parking::New(SnapshotPoint { at, conf_state: _, manifest }) => {
                 tracing::info!(%from, %at, "the leader's log begins too late for this host; fetching chapters");
@@ -115,7 +116,7 @@ impl Core {
     /// sealed before this host joined does not list it, and raft rejects a snapshot without its
     /// receiver. A learner changes no majority, and the entry that really adds this host comes
     /// after the snapshot.
-    fn take_part_in(&self, message: &mut Message) {
+    fn add_self_as_learner(&self, message: &mut Message) {
         let this_host = self.host.get();
         let members = message.mut_snapshot().mut_metadata().mut_conf_state();
         if !members.voters.contains(&this_host) && !members.learners.contains(&this_host) {

@@ -6,8 +6,8 @@ use raft::{Config, ReadOnlyOption};
 
 use super::snapshot::SnapshotPoint;
 
-/// The largest entry. It fits in half a batch of the write-ahead log with its overhead, and in a
-/// peer frame.
+/// The maximum size of an entry. With its overhead, such an entry fits in half a batch of the
+/// write-ahead log, and in one frame to a peer.
 pub const MAX_PROPOSAL_BYTES: usize = 2 << 20;
 
 #[derive(Debug, Clone)]
@@ -20,8 +20,8 @@ pub struct CoreConfig {
     pub heartbeat_ticks: usize,
     /// Proposals are refused as busy once this many bytes are uncommitted.
     pub max_uncommitted_bytes: usize,
-    /// Memory for durable entries, so that followers and projections with a small lag need no disk
-    /// reads.
+    /// The size of the cache of durable entries, which saves disk reads for followers and
+    /// projections that lag only a little.
     pub max_tail_bytes: usize,
 }
 
@@ -43,10 +43,10 @@ impl CoreConfig {
             id: self.host.get(),
             election_tick: self.election_ticks,
             heartbeat_tick: self.heartbeat_ticks,
-            // For raft, only membership is applied, and the write-ahead log holds it up to its
-            // commit index.
+            // Raft itself applies only membership changes, and the write-ahead log stores the
+            // membership as of its commit index.
             applied: applied.get(),
-            // The default of 0 means one entry a message.
+            // The default of 0 means one entry per message.
             max_size_per_msg: 256 << 10,
             max_inflight_msgs: 256,
             pre_vote: true,
@@ -75,7 +75,7 @@ pub struct Restored {
     pub conf_state: ConfState,
     /// The position before the first entry.
     pub base: LogPosition,
-    /// The last entry's index; the base's for an empty log.
+    /// The index of the last entry, or of `base` if the log is empty.
     pub last: LogIndex,
     /// The snapshot for the log up to a position at or after `base`. Needed once the beginning of
     /// the log has been removed. It comes from the newest sealed chapter, not from the write-ahead
@@ -84,7 +84,7 @@ pub struct Restored {
 }
 
 impl Restored {
-    /// The empty log of a new cluster, with the same first voters on all of them.
+    /// The empty log of a new cluster. All hosts must begin with the same voters.
     pub fn empty(conf_state: ConfState) -> Self {
         Self {
             hard_state: HardState::default(),
@@ -132,7 +132,6 @@ pub enum CoreError {
         commit: LogIndex,
         /// The position before the log's first entry.
         base: LogIndex,
-        /// The log's last entry.
         last: LogIndex,
     },
     /// Raft refused the settings or the state.
@@ -143,9 +142,9 @@ pub enum CoreError {
     /// Committed entries could not be read back.
     #[error("read entries {from} to {until}")]
     Read {
-        /// The first entry wanted.
+        /// The first requested entry.
         from: LogIndex,
-        /// One past the last entry wanted.
+        /// One past the last requested entry.
         until: LogIndex,
         source: ReadError,
     },
@@ -162,7 +161,7 @@ mod tests {
         // for committed ones in one iteration.
         assert_eq!((config.max_size_per_msg, config.max_inflight_msgs), (256 << 10, 256));
         assert_eq!((config.max_uncommitted_size, config.max_committed_size_per_ready), (64 << 20, 4 << 20));
-        // Off by default.
+        // Raft has these three options off by default.
         assert!(config.pre_vote && config.check_quorum && config.batch_append);
         // Leases rely on clocks. With priorities, a host that cannot lead would delay elections.
         assert_eq!((config.read_only_option, config.priority), (ReadOnlyOption::Safe, 0));

@@ -1,9 +1,9 @@
-//! Election timeouts from a seed.
+//! Derives election timeouts from a seed.
 //!
-//! Raft 0.7 takes them from the thread's own random numbers, so two runs with the same inputs would
-//! differ. After every step and tick, this module replaces them with its own. Its timeout changes
-//! only at moments that the inputs determine: with a new term, role or leader, and when the last
-//! timeout has expired.
+//! Raft 0.7 takes its timeouts from the thread's random number generator, so two runs with the same
+//! inputs would differ. After every step and tick, this module overwrites raft's timeout with a
+//! seeded one. That timeout changes only at moments that the inputs determine: with a new term,
+//! role or leader, and when the last timeout has expired.
 
 use raft::{Raft, SoftState, StateRole};
 
@@ -18,7 +18,7 @@ pub(super) struct ElectionClock {
 }
 
 impl ElectionClock {
-    /// Timeouts of `min..max` ticks.
+    /// Creates a source of timeouts in the range of `min..max` ticks.
     pub(super) fn new(seed: u64, min: usize, max: usize) -> Self {
         let mut clock =
             Self { random: SplitMix64::new(seed), seen: (0, SoftState::default()), timeout: min, min, max };
@@ -26,7 +26,8 @@ impl ElectionClock {
         clock
     }
 
-    /// Call after everything that may have changed raft's state.
+    /// Overwrites raft's timeout with the seeded one. Call this after everything that may have
+    /// changed raft's state.
     pub(super) fn pin(&mut self, raft: &mut Raft<Log>) {
         let now = (raft.term, raft.soft_state());
         if self.seen != now {
@@ -38,7 +39,8 @@ impl ElectionClock {
         }
     }
 
-    /// Call after a tick, instead of [`Self::pin`].
+    /// Calls [`Self::pin`], after choosing a new timeout if the last one has expired. Call this
+    /// after a tick.
     pub(super) fn pin_after_tick(&mut self, raft: &mut Raft<Log>) {
         // A lost election changes neither term nor role. Without a new timeout, two hosts could
         // collide forever.
@@ -68,8 +70,9 @@ impl SplitMix64 {
         Self(seed)
     }
 
-    /// The generator with this number. The seed is mixed before the number is added, so no two
-    /// generators are alike, even if the seeds are the numbers or all hosts share a seed.
+    /// Creates one of several numbered generators for a seed. The seed is mixed before the number
+    /// is added, so no two generators are alike, even if the seeds equal the numbers or all hosts
+    /// share a seed.
     pub(crate) fn of(seed: u64, number: u64) -> Self {
         let mixed = Self::new(seed).next();
         Self::new(Self::new(mixed ^ number).next())

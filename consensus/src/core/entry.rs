@@ -57,13 +57,13 @@ pub(super) fn conf_state_from_raft(state: &eraftpb::ConfState) -> ConfState {
     ConfState::new(hosts(&state.voters), hosts(&state.learners))
 }
 
-/// A host id; `None` for raft's id of no host.
+/// Converts raft's id to a host id; `None` for the id by which raft means "no host".
 pub(super) fn host(id: u64) -> Option<HostId> {
     (id != raft::INVALID_ID).then(|| HostId::new(id))
 }
 
-/// The members after an entry, for readers of a log without a running core. Like every host, it
-/// ignores a change that raft refuses.
+/// Returns the members after an entry, for code that reads a log without a running core. A change
+/// that raft refuses is ignored, as it is on a running host.
 pub fn members_after(before: ConfState, entry: &LogEntry) -> ConfState {
     let parsed = match entry.kind {
         EntryKind::Normal => return before,

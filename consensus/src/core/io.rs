@@ -27,11 +27,11 @@ impl Ticket {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
     pub ticket: Ticket,
-    /// The entry: opaque, not empty, at most [`MAX_PROPOSAL_BYTES`](super::MAX_PROPOSAL_BYTES).
+    /// The entry's contents: opaque, not empty, and at most
+    /// [`MAX_PROPOSAL_BYTES`](super::MAX_PROPOSAL_BYTES) long.
     pub data: Bytes,
 }
 
-/// An input of the core.
 #[derive(Debug, Clone)]
 pub enum Input {
     /// One tick of the configured length has passed.
@@ -60,7 +60,6 @@ pub enum Input {
     },
     /// Hands leadership to this voter, if this host leads.
     Transfer {
-        /// The next leader.
         to: HostId,
     },
     /// Starts an election at once, without waiting for the timeout.
@@ -72,9 +71,9 @@ pub enum Input {
         ticket: Ticket,
         change: Change,
     },
-    /// A newer chapter is sealed here, and the log will soon begin after `base`. Must be sent
-    /// *before* anything is removed. Followers that need removed entries get the chapter's
-    /// manifest.
+    /// This host has sealed another chapter (a finished range of the log), and the log will soon
+    /// begin after `base`. Must be sent *before* anything is removed. Followers that need removed
+    /// entries get the chapter's manifest.
     Retired {
         /// The position before the first remaining entry; the current one if nothing is removed.
         base: LogPosition,
@@ -86,7 +85,8 @@ pub enum Input {
         /// The index of the snapshot.
         index: LogIndex,
     },
-    /// They could not be fetched now. The leader sends the newest manifest again after a while.
+    /// The chapters of [`Effect::Fetch`] could not be fetched now. The leader sends the newest
+    /// manifest again after a while.
     FetchFailed {
         /// The index of the snapshot.
         index: LogIndex,
@@ -96,23 +96,22 @@ pub enum Input {
 /// An effect for the driver, which must handle effects in their order.
 #[derive(Debug, Clone)]
 pub enum Effect {
-    /// Send now. The message may be lost.
+    /// Send this message now. It may be lost.
     Send {
         to: HostId,
         /// The message; `from` is this host.
         message: Box<Message>,
     },
-    /// Pass to the writer, in order. It answers with [`Input::Persisted`].
+    /// Pass this request to the writer, in order. The writer answers with [`Input::Persisted`].
     Persist(PersistRequest),
     /// Every entry up to here is committed and can be read with
     /// [`Core::entries`](super::Core::entries).
     Committed {
-        /// The last committed entry.
         upto: LogIndex,
     },
-    /// The proposal is in this leader's log. It is committed once the watermark passes the position
-    /// *and* the entry there still has this term. After [`Effect::LeaderLost`], the outcome is
-    /// unknown until the watermark has passed the position.
+    /// The proposal is in this leader's log. It is committed once the commit index passes the
+    /// position *and* the entry there still has this term. After [`Effect::LeaderLost`], the
+    /// outcome is unknown until the commit index has passed the position.
     Proposed {
         ticket: Ticket,
         at: LogPosition,
@@ -125,51 +124,49 @@ pub enum Effect {
     /// This host leads, and an entry of its own term is committed, so its log holds everything that
     /// was ever acknowledged. Comes after the [`Effect::Committed`] that covers that entry.
     LeaderReady {
-        /// The term of its leadership.
         term: Term,
     },
     /// This host no longer leads. Comes once for every leadership, also for one that never became
     /// ready.
     LeaderLost {
-        /// The term of that leadership.
+        /// The term in which this host was the leader.
         term: Term,
     },
     /// A projection that has applied `index` shows everything acknowledged before the read.
     ReadReady {
         ticket: Ticket,
-        /// The index to wait for.
         index: LogIndex,
     },
     /// No leader confirmed the read in time. It can be repeated.
     ReadDropped {
         ticket: Ticket,
     },
-    /// The leader's log begins too late for this host. Fetch the chapters in the manifest from any
-    /// peer, verify them and make them durable, then send [`Input::Fetched`] or
+    /// This host needs entries that the leader's log no longer has. Fetch the chapters in the
+    /// manifest from any peer, verify them and make them durable, then send [`Input::Fetched`] or
     /// [`Input::FetchFailed`]. A later manifest replaces this one.
     Fetch {
-        /// The leader that sent the manifest. It has all chapters in it.
+        /// The leader that sent the manifest. It has all the chapters that the manifest lists.
         from: HostId,
         /// The last entry that the manifest covers.
         at: LogPosition,
-        /// Opaque to this crate.
+        /// The list of chapters, which is opaque to this crate.
         manifest: Bytes,
     },
     /// Raft accepted the fetched snapshot. The log continues after `at`, and earlier entries are
-    /// read from the fetched chapters. The request that resets the log comes next; the watermark is at
-    /// `at`.
+    /// read from the fetched chapters. The request that resets the log comes next. The commit index
+    /// is now at `at`.
     SnapshotInstalled {
         /// The last entry that the snapshot covers.
         at: LogPosition,
-        /// The members there.
+        /// The members as of that entry.
         conf_state: ConfState,
     },
     /// A membership change is committed and in force. Comes after the [`Effect::Committed`] that
     /// covers it.
     MembersChanged {
-        /// The entry that changed them.
+        /// The entry with the membership change.
         index: LogIndex,
-        /// The members from here on.
+        /// The new members.
         conf_state: ConfState,
     },
     /// This host must stop, because continuing would break the guarantees of the log. The driver
@@ -180,26 +177,26 @@ pub enum Effect {
 /// Why a proposal is not in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refusal {
-    /// Another host leads, or none.
+    /// This host is not the leader.
     NotLeader {
         /// The leader, if known.
         hint: Option<HostId>,
     },
     /// Too much is uncommitted. Try again later.
     Busy,
-    /// Leadership is being transferred. Try again at the next leader.
+    /// Leadership is being transferred. Try again with the next leader.
     Transferring {
         /// The next leader.
         to: HostId,
     },
     /// The entry is empty or too large.
     Size {
-        /// Its length in bytes.
         bytes: usize,
     },
     /// An earlier membership change is not in force yet. Only one is possible at a time.
     ChangePending,
-    /// The change does not fit the members. For example, a leader cannot take away its own vote.
+    /// The change is not possible with the current members. For example, a leader cannot take away
+    /// its own vote.
     ChangeInapplicable,
 }
 
@@ -216,7 +213,7 @@ pub enum Halt {
         leader: HostId,
         /// The last index that this host acknowledged.
         acknowledged: LogIndex,
-        /// The last index that it has.
+        /// The last index in this host's log.
         last: LogIndex,
     },
 }
@@ -232,7 +229,7 @@ pub struct PersistRequest {
     pub reset: Option<(LogPosition, ConfState)>,
     /// Entries to append. An existing index is overwritten together with everything after it.
     pub entries: Vec<LogEntry>,
-    /// The newest hard state, if it changed.
+    /// The newest hard state (term, vote and commit index), if it changed.
     pub hard_state: Option<HardState>,
     /// The newest membership, if it changed.
     pub conf_state: Option<ConfState>,
@@ -243,7 +240,6 @@ pub struct PersistRequest {
     pub then: Vec<(HostId, Box<Message>)>,
 }
 
-/// The current role of this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Proposes entries.
@@ -258,7 +254,6 @@ pub enum Role {
     Learner,
 }
 
-/// The state of the core.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     pub role: Role,
@@ -267,7 +262,7 @@ pub struct Status {
     pub leader: Option<HostId>,
     /// The last committed index.
     pub commit: LogIndex,
-    /// The end of its log.
+    /// The last index in this host's log.
     pub last: LogIndex,
     /// Hosts with a vote.
     pub voters: Vec<HostId>,

@@ -22,7 +22,7 @@ use super::config::Restored;
 use super::entry;
 use super::snapshot::SnapshotPoint;
 
-/// Memory for an entry besides its data.
+/// The bytes of memory that an entry uses in addition to its data.
 const ENTRY_OVERHEAD: usize = 128;
 /// The maximum number of durable entries in memory. A small entry keeps alive the whole message in
 /// which it came, and a quiet cluster would fill the byte limit with entries that are never read
@@ -32,8 +32,8 @@ const MAX_TAIL_ENTRIES: usize = 8_192;
 /// The durable part of the log. Reads may block on the disk. They never return a half-written
 /// batch.
 pub trait EntryReader: Send {
-    /// The entries in `from..until` in order: as many as fit in `max_bytes`, but at least one. Both
-    /// ends have been durable.
+    /// Reads the entries in `from..until` in order: as many as fit in `max_bytes`, but at least
+    /// one. The caller asks only for entries that have been made durable.
     fn entries(
         &self,
         from: LogIndex,
@@ -41,7 +41,7 @@ pub trait EntryReader: Send {
         max_bytes: usize,
     ) -> Result<Vec<LogEntry>, wal::ReadError>;
 
-    /// The term of the entry at `index`; `None` if it is not held.
+    /// The term of the entry at `index`; `None` if the log does not have that entry.
     fn term(&self, index: LogIndex) -> Option<Term>;
 }
 
@@ -91,12 +91,12 @@ pub(super) struct Log {
 
 struct Cached {
     entry: Entry,
-    /// The persist request that makes it durable.
+    /// The number of the persist request that makes this entry durable.
     request: u64,
 }
 
 impl Log {
-    /// A log that is entirely on disk.
+    /// Creates a log whose entries are all on disk, with none in memory.
     pub(super) fn new(reader: Box<dyn EntryReader>, restored: Restored, max_tail_bytes: usize) -> Self {
         let Restored { hard_state, conf_state, base, last, snapshot } = restored;
         Self {
@@ -134,7 +134,7 @@ impl Log {
         }
     }
 
-    /// Restarts the log, empty, after a position.
+    /// Empties the log, which then continues after `base`.
     pub(super) fn reset(&mut self, base: LogPosition, snapshot: SnapshotPoint) {
         self.base = base;
         self.snapshot = Some(snapshot);
@@ -143,8 +143,8 @@ impl Log {
         self.tail_bytes = 0;
     }
 
-    /// Makes the entries readable that persist request `request` is going to write. Overwrites all
-    /// entries from the first one's index on.
+    /// Adds to the tail the entries that persist request `request` is going to write. Existing
+    /// entries from the first one's index on are overwritten.
     pub(super) fn append(&mut self, entries: &[Entry], request: u64) {
         let Some(first) = entries.first() else { return };
         while self.end() > first.index {
@@ -160,8 +160,8 @@ impl Log {
         }
     }
 
-    /// Removes the oldest entries that are durable with request `persisted`, down to the memory
-    /// limit.
+    /// Evicts the oldest entries from memory until the tail is within its limits. Only entries that
+    /// requests up to `persisted` have made durable are evicted.
     pub(super) fn evict(&mut self, persisted: u64) {
         while self.max_tail_bytes < self.tail_bytes || self.tail.len() > MAX_TAIL_ENTRIES {
             #[cfg(bug = "evict_before_durable")]
@@ -177,8 +177,9 @@ impl Log {
         }
     }
 
-    /// The existing entries in `from..until`: as many as fit in `max_bytes`, but at least one. The
-    /// reader may still have entries before the base elsewhere.
+    /// Reads the existing entries in `from..until`: as many as fit in `max_bytes`, but at least
+    /// one. `from` may lie before the base, since the [`EntryReader`] may still have those entries
+    /// elsewhere.
     pub(super) fn read(&self, from: u64, until: u64, max_bytes: usize) -> Result<Vec<Entry>, wal::ReadError> {
         let until = until.min(self.end());
         let mut room = EntryBudget::new(max_bytes);
@@ -365,7 +366,7 @@ mod tests {
         assert_eq!(snapshot.unwrap_err(), unavailable);
     }
 
-    /// Entries of term 1 without an end.
+    /// An endless log whose entries all have term 1.
     struct Endless;
 
     impl EntryReader for Endless {

@@ -44,7 +44,7 @@ impl Change {
         }
     }
 
-    /// Whether the change is possible for these members. For example, only a learner can be
+    /// Whether the change is possible with these members. For example, only a learner can be
     /// promoted.
     pub fn applies_to(self, members: &ConfState) -> bool {
         let voters = &members.voters;
@@ -61,8 +61,8 @@ impl Change {
         }
     }
 
-    /// The entry for this change, to write a log without a running core. `None` if it cannot be
-    /// encoded.
+    /// Encodes this change as an entry, for code that writes a log without a running core. `None`
+    /// if it cannot be encoded.
     pub fn entry(self, at: LogPosition) -> Option<LogEntry> {
         let data = self.to_raft().write_to_bytes().ok()?;
         Some(LogEntry { index: at.index, term: at.term, kind: EntryKind::ConfChange, data })
@@ -90,7 +90,7 @@ pub enum Eligibility {
 /// The hosts that should be members.
 pub type Desired = BTreeMap<HostId, Eligibility>;
 
-/// The input of a leader's plan.
+/// What the leader knows when it plans the next membership change.
 #[derive(Debug, Clone, Copy)]
 pub struct PlannerInput<'a> {
     pub leader: HostId,
@@ -107,12 +107,11 @@ pub struct PlannerInput<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     Change(Change),
-    /// Transfer leadership first, because the leader's own vote must go.
+    /// Transfer leadership first, because the leader itself must lose its vote.
     Transfer {
-        /// The next leader.
         to: HostId,
     },
-    /// Do nothing yet. A vote must go, and not all remaining voters respond.
+    /// Do nothing yet. A host must lose its vote, and not all remaining voters respond.
     Wait,
 }
 
@@ -129,7 +128,7 @@ pub fn next_step(desired: &Desired, input: &PlannerInput<'_>) -> Option<Step> {
         .or_else(|| planner.promote())
 }
 
-/// How many of this many capable hosts should have a vote.
+/// How many hosts should have a vote if `capable` hosts are eligible for one.
 pub const fn voters_of(capable: usize) -> usize {
     match capable {
         0 => 0,
@@ -200,7 +199,7 @@ impl Planner<'_> {
         }))
     }
 
-    /// Whether a majority of these hosts responds. Otherwise they could decide nothing as the only
+    /// Whether a majority of these hosts responds. If not, they could commit nothing as the only
     /// voters.
     fn can_decide(&self, voters: &[HostId]) -> bool {
         let PlannerInput { leader, successors, .. } = self.input;
@@ -230,8 +229,8 @@ impl Planner<'_> {
         }
     }
 
-    /// The leader must go. Transfers leadership to a remaining voter that can lead. If there is
-    /// none, another host must become a voter.
+    /// The step to take if the leader must lose its vote: transfer leadership to a remaining voter
+    /// that can lead. If there is none, another host must become a voter first.
     fn hand_over(&self) -> Option<Step> {
         let PlannerInput { members, active, successors, .. } = self.input;
         let stays = |host: &&HostId| self.may_vote(**host) && members.voters.contains(host);
@@ -255,8 +254,8 @@ impl Planner<'_> {
         Some(Step::Change(Change::Demote(least_use)))
     }
 
-    /// From an odd number of votes, only two more are an improvement. So the first one is given
-    /// only if a second can follow.
+    /// Gives a learner a vote. An odd number of voters only gains from two more, so the first is
+    /// promoted only if a second can follow.
     fn promote(&self) -> Option<Step> {
         let voters = self.input.members.voters.len();
         let candidates = self.candidates();
@@ -301,7 +300,7 @@ impl CatchUp {
         }
     }
 
-    /// The learners that have been close for long enough.
+    /// The learners that have been close to the commit index for long enough.
     pub fn caught_up(&self) -> BTreeSet<HostId> {
         let enough = |(host, ticks): (&HostId, &u32)| (*ticks >= CATCH_UP_TICKS).then_some(*host);
         self.ticks.iter().filter_map(enough).collect()

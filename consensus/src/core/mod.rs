@@ -122,7 +122,7 @@ impl Core {
             outstanding: Outstanding::default(),
             read_ticks: config.election_ticks,
             stall: Stall::default(),
-            // As long as the others would wait for a silent leader.
+            // A stalled disk gets as much time as the followers would give a silent leader.
             stall_ticks: config.election_ticks.saturating_mul(2),
             max_uncommitted: config.max_uncommitted_bytes,
             leadership: Leadership::None,
@@ -182,8 +182,8 @@ impl Core {
     }
 
     /// The leader that this host knows. A host without a vote never starts an election, so its raft
-    /// would remember the last leader forever. This forgets it after the time in which the others
-    /// elect the next one.
+    /// would remember the last leader forever. This function returns `None` once the voters have
+    /// had time to elect the next leader.
     pub fn leader(&self) -> Option<HostId> {
         let raft = &self.node.raft;
         let waits = raft.state == StateRole::Follower && !raft.promotable();
@@ -196,7 +196,7 @@ impl Core {
         !self.progress.entries_durable()
     }
 
-    /// The commit index that this host knows at least after a power cut.
+    /// The durable commit index. After a power cut, this host restarts with at least this one.
     pub fn durable_commit(&self) -> LogIndex {
         self.progress.durable_commit()
     }
@@ -303,8 +303,8 @@ impl Core {
         self.settle_role(effects);
     }
 
-    /// Only a leader can transfer leadership. On another host, raft would ask the leader to do so,
-    /// in the name of the next one.
+    /// Transfers leadership if this host is the leader. On another host, raft would forward the
+    /// request to the leader in the name of the intended successor.
     fn transfer(&mut self, to: HostId) {
         if self.leads() {
             self.node.transfer_leader(to.get());
@@ -354,7 +354,7 @@ impl Core {
         self.append(tickets, entries, effects);
     }
 
-    /// Steps all proposals as one message, so that raft sends one append to each follower.
+    /// Passes all proposals to raft as one message, so that raft sends one append to each follower.
     fn append(&mut self, tickets: Vec<Ticket>, entries: Vec<Entry>, effects: &mut Vec<Effect>) {
         if entries.is_empty() {
             return;
@@ -381,8 +381,8 @@ impl Core {
         }
     }
 
-    /// Why no proposal is possible here. Raft would forward a follower's proposal, and the proposer
-    /// would lose track of it.
+    /// Why this host cannot accept proposals now; `None` if it can. A follower must refuse, because
+    /// raft would forward the proposal and the proposer would lose track of it.
     fn refusal(&self) -> Option<Refusal> {
         let raft = &self.node.raft;
         if !self.leads() || raft.prs().get(self.host.get()).is_none() {
@@ -402,11 +402,11 @@ impl Core {
         if tickets.is_empty() {
             return;
         }
-        let before = self.read_traces();
+        let before = self.count_accepted_reads();
         if !self.reads.is_full() {
             self.node.read_index(self.reads.next_context());
         }
-        if before == self.read_traces() {
+        if before == self.count_accepted_reads() {
             // Without a known leader, or as a leader without a committed entry of its term, raft
             // drops a read and returns no error.
             effects.extend(tickets.into_iter().map(|ticket| Effect::ReadDropped { ticket }));
@@ -417,7 +417,7 @@ impl Core {
 
     /// Counts the accepted reads in all their stages: waiting, answered, or on their way to the
     /// leader.
-    fn read_traces(&self) -> usize {
+    fn count_accepted_reads(&self) -> usize {
         let raft = &self.node.raft;
         raft.pending_read_count() + raft.ready_read_count() + raft.msgs.len()
     }
@@ -430,6 +430,7 @@ impl Core {
         }
     }
 
+    /// Processes all pending output of raft, and reports changes of leadership.
     fn settle(&mut self, effects: &mut Vec<Effect>) {
         self.note_proven();
         if self.election.role_changed(&self.node.raft) {
@@ -451,6 +452,8 @@ impl Core {
         }
     }
 
+    /// Updates `leadership`, and emits [`Effect::LeaderLost`] if a leadership of this host has
+    /// ended.
     fn note_lost(&mut self, effects: &mut Vec<Effect>) {
         let now = self.leads().then(|| Term::new(self.node.raft.term));
         let held = match self.leadership {
@@ -468,6 +471,7 @@ impl Core {
         self.leadership = now.map_or(Leadership::None, |term| Leadership::Elected { term });
     }
 
+    /// Emits [`Effect::LeaderReady`] once an entry of this leader's own term is committed.
     fn note_ready(&mut self, effects: &mut Vec<Effect>) {
         let Leadership::Elected { term } = self.leadership else {
             return;
@@ -495,7 +499,7 @@ impl Core {
     }
 }
 
-/// The membership changes in a log after an index.
+/// Finds the membership changes in the log after the index `committed`.
 fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
     /// Maximum number of bytes in one read.
     const AT_ONCE: usize = 1 << 20;

@@ -14,7 +14,7 @@ pub enum Promise {
         term: Term,
         candidate: HostId,
     },
-    /// The sender has the leader's entries on disk.
+    /// The sender has written the leader's entries durably.
     Entries {
         /// The leader's term.
         term: Term,
@@ -24,7 +24,7 @@ pub enum Promise {
 }
 
 impl Promise {
-    /// The guarantee in a message. Most have none.
+    /// The guarantee that a message gives. Most messages give none.
     pub fn of(message: &Message) -> Option<Self> {
         let term = Term::new(message.term);
         if message.reject {

@@ -15,12 +15,13 @@ use std::collections::VecDeque;
 
 use raft::eraftpb::{Entry, EntryType};
 
-/// Indices of the membership changes after the commit watermark.
+/// Indices of the membership changes after the commit index.
 #[derive(Debug, Default)]
 pub(super) struct Changes(VecDeque<u64>);
 
 impl Changes {
-    /// Notes new entries, which replace all from the first one's index on.
+    /// Records the membership changes among new entries, which overwrite the log from the first
+    /// one's index on.
     pub(super) fn appended(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         while self.0.pop_back_if(|change| first.index <= *change).is_some() {}
@@ -28,7 +29,7 @@ impl Changes {
         self.0.extend(changes.map(|entry| entry.index));
     }
 
-    /// Notes that the entries up to this index are committed.
+    /// Forgets the changes up to this index, which are now committed.
     pub(super) fn committed(&mut self, upto: u64) {
         while self.0.pop_front_if(|change| *change <= upto).is_some() {}
     }

@@ -25,7 +25,7 @@ struct Batch {
 }
 
 impl Reads {
-    /// `session` must differ between any two starts of `host`.
+    /// Creates an empty set of reads. `session` must differ between any two starts of `host`.
     pub(super) fn new(host: HostId, session: u64) -> Self {
         let mut prefix = [0; 16];
         let (low, high) = prefix.split_at_mut(8);
@@ -38,12 +38,12 @@ impl Reads {
         self.waiting.len() >= MAX_BATCHES
     }
 
-    /// The context for the next batch.
+    /// The id of the next batch, which raft calls its context and returns with the answer.
     pub(super) fn next_context(&self) -> Vec<u8> {
         [self.prefix.as_slice(), &self.next.to_be_bytes()].concat()
     }
 
-    /// Notes the batch that was sent with [`Self::next_context`].
+    /// Records the batch that was sent with [`Self::next_context`].
     pub(super) fn sent(&mut self, tickets: Vec<Ticket>, ticks_left: usize) {
         self.waiting.insert(self.next, Batch { tickets, ticks_left });
         self.next += 1;
@@ -70,7 +70,7 @@ impl Reads {
             .collect()
     }
 
-    /// Drops all reads.
+    /// Drops all pending reads and returns their tickets.
     pub(super) fn drop_all(&mut self) -> Vec<Ticket> {
         std::mem::take(&mut self.waiting).into_values().flat_map(|batch| batch.tickets).collect()
     }

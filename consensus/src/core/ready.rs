@@ -19,9 +19,10 @@ use super::proven::Changes;
 use super::snapshot::SnapshotPoint;
 use super::{Core, entry, split};
 
-/// Progress of writes and commits. Requests have the numbers of their `Ready`s.
+/// Progress of writes and commits. A persist request has the number of the `Ready` that it comes
+/// from.
 pub(super) struct Progress {
-    /// The last `Ready`.
+    /// The number of the last `Ready`.
     last: u64,
     /// The last request that the writer must report.
     submitted: u64,
@@ -35,7 +36,7 @@ pub(super) struct Progress {
     hard_state: HardState,
     /// The last committed index that was reported.
     committed: LogIndex,
-    /// The commit index that a restart finds at least.
+    /// The durable commit index. A restart finds at least this one.
     durable_commit: LogIndex,
     /// The oldest and the newest synced request in flight, each with its commit index.
     syncing: [(u64, LogIndex); 2],
@@ -77,8 +78,8 @@ impl Progress {
         self.persisted
     }
 
-    /// Notes the writer's report and returns the number for raft. A `Ready` without a write counts
-    /// as durable once all earlier ones are.
+    /// Records the writer's report, and returns the number of the last durable `Ready` for raft. A
+    /// `Ready` without a write counts as durable once all earlier ones are.
     pub(super) fn persisted(&mut self, number: u64) -> u64 {
         self.persisted = self.persisted.max(number);
         let done = self.syncing.iter().filter(|(request, _)| *request <= self.persisted);
@@ -126,7 +127,7 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     submit(core, request, effects);
     // 7. Raft continues while the write is in progress.
     core.node.advance_append_async(ready);
-    // 8. With no write in progress, a `Ready` without one is durable at once.
+    // 8. If no write is in progress, a `Ready` that needs no write is durable at once.
     if core.progress.idle() {
         core.node.on_persist_ready(number);
     }
@@ -135,7 +136,8 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     core.note_proven();
 }
 
-/// Raft asserts that applied entries are durable. A snapshot is, once its reset has been reported.
+/// Advances raft's applied index to the commit index. Raft asserts that applied entries are
+/// durable, so after a snapshot this waits until the writer has reported the reset.
 pub(super) fn advance_applied(core: &mut Core) {
     if core.progress.reset <= core.progress.persisted {
         core.node.advance_apply_to(core.progress.committed.get());
@@ -156,7 +158,7 @@ fn reset(core: &mut Core, ready: &Ready, effects: &mut Vec<Effect>) -> Option<(L
     Some((at, conf_state))
 }
 
-/// Moves the watermark and applies membership changes in log order.
+/// Advances the commit index and applies membership changes in log order.
 fn commit(core: &mut Core, committed: &[Entry], effects: &mut Vec<Effect>) -> Option<ConfState> {
     let upto = LogIndex::new(committed.last()?.index);
     #[cfg(bug = "skip_commit_check")]
@@ -178,9 +180,10 @@ fn commit(core: &mut Core, committed: &[Entry], effects: &mut Vec<Effect>) -> Op
     newest
 }
 
-/// An entry of the previous leader may remove this leader or take its vote. Raft 0.7 would continue
-/// to lead. If removed, it would look for its own progress at the next write. Without a vote, it
-/// would treat another host's majority of one as its own and answer unconfirmed reads.
+/// Steps down if an entry of the previous leader has removed this leader or taken its vote. Raft
+/// 0.7 would continue to lead. If removed, it would look up its own missing progress at the next
+/// write. Without a vote, it would treat another host's majority of one as its own and answer
+/// unconfirmed reads.
 fn step_down_without_vote(core: &mut Core) {
     let raft = &mut core.node.raft;
     if raft.state == StateRole::Leader && !raft.prs().conf().voters().contains(raft.id) {
@@ -202,7 +205,7 @@ fn apply(core: &mut Core, entry: &Entry) -> Option<ConfState> {
     match applied {
         Ok(state) => Some(entry::conf_state_from_raft(&state)),
         Err(error) => {
-            // Every host refuses the same change, so they stay equal.
+            // Every host refuses the same change, so all hosts keep the same members.
             tracing::error!(index = entry.index, %error, "raft refused a committed membership change");
             None
         }

@@ -20,21 +20,21 @@ use raft::eraftpb::{Message, MessageType, Snapshot};
 
 use super::entry;
 
-/// Ticks without an acknowledgement after which a snapshot is sent again: 10 s. It is small, and a
-/// follower that is still fetching the same one ignores it.
+/// Ticks without an acknowledgement after which a snapshot is sent again: 10 s. The message is
+/// small, and a follower that is still fetching the same snapshot ignores it.
 pub const SNAPSHOT_TICKS: usize = 100;
-/// The largest manifest. With one seal for every 16,384 entries, it has room for billions of
-/// entries in one frame.
+/// The maximum size of a manifest. With one seal for every 16,384 entries, this covers billions of
+/// entries and still fits in one frame.
 pub const MAX_MANIFEST_BYTES: usize = 4 << 20;
 
 /// A snapshot of the log up to a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SnapshotPoint {
-    /// The last entry that it covers.
+    /// The last entry that the snapshot covers.
     pub at: LogPosition,
-    /// The members there.
+    /// The members as of that entry.
     pub conf_state: ConfState,
-    /// Opaque. A follower needs it to fetch the same chapters.
+    /// The list of chapters that a follower must fetch, which is opaque to this crate.
     pub manifest: Bytes,
 }
 
@@ -59,8 +59,8 @@ impl SnapshotPoint {
     }
 }
 
-/// Whether an honest leader could have sent this snapshot. It never has a joint configuration,
-/// because members change one at a time.
+/// Whether a correct leader could have sent this snapshot. A valid snapshot never has a joint
+/// configuration, because members change one at a time.
 pub(super) fn is_sound(message: &Message) -> bool {
     let snapshot = message.get_snapshot();
     let metadata = snapshot.get_metadata();
@@ -81,7 +81,7 @@ pub(super) struct Parked(Option<(SnapshotPoint, Message)>);
 /// Result of parking a message.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Parking {
-    /// It waits until its chapters are fetched.
+    /// The snapshot is new, and waits until its chapters are fetched.
     New(SnapshotPoint),
     /// The same snapshot or a newer one is waiting already.
     Known,
@@ -101,7 +101,7 @@ impl Parked {
         parking
     }
 
-    /// Removes the message if it is the one for `index`.
+    /// Removes and returns the parked message if its snapshot ends at `index`.
     pub(super) fn take(&mut self, index: LogIndex) -> Option<Message> {
         self.0.take_if(|(point, _)| point.at.index == index).map(|(_, message)| message)
     }
@@ -113,7 +113,7 @@ impl Parked {
 pub(super) struct Outstanding(BTreeMap<HostId, usize>);
 
 impl Outstanding {
-    /// Notes the snapshots among outgoing messages.
+    /// Starts the timeout for each snapshot among these outgoing messages.
     pub(super) fn note(&mut self, messages: &[Message]) {
         let snapshots = messages.iter().filter(|message| message.msg_type == MessageType::MsgSnapshot);
         self.0.extend(snapshots.map(|message| (HostId::new(message.to), SNAPSHOT_TICKS)));

@@ -4,11 +4,11 @@
 use log_format::ids::HostId;
 use raft::eraftpb::{Message, MessageType};
 
-/// About 8 ms of a 1 Gbit/s link.
+/// The size at which an append is split. Sending this much takes about 8 ms at 1 Gbit/s.
 pub(super) const MAX_APPEND_BYTES: usize = 1 << 20;
 
-/// The messages with their receivers, in order. No append is larger than one entry or
-/// [`MAX_APPEND_BYTES`].
+/// Splits large appends, and returns the messages with their receivers, in order. An append exceeds
+/// [`MAX_APPEND_BYTES`] only if it has a single entry.
 pub(super) fn split_all(messages: Vec<Message>) -> Vec<(HostId, Box<Message>)> {
     let mut parts = Vec::with_capacity(messages.len());
     for message in messages {

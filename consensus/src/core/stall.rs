@@ -2,7 +2,7 @@
 //!
 //! Such a leader still sends heartbeats, so no other host starts an election. But it cannot commit
 //! anything that it has not written itself. If the disks of all hosts are slow, the leader stays:
-//! others must have written what this host has not.
+//! it hands over only when other hosts have written entries that it has not.
 
 use log_format::ids::HostId;
 
@@ -19,7 +19,7 @@ pub(super) struct Stall {
 }
 
 impl Core {
-    /// Counts one tick.
+    /// Counts one tick of waiting for the disk.
     pub(super) fn note_stall(&mut self) {
         let written = self.progress.durable();
         if !self.leads() || self.progress.entries_durable() || self.stall.written != written {

@@ -70,7 +70,7 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     assert_eq!(cluster.hosts[&host(1)].requests.len(), 1);
     cluster.settle();
     assert_eq!(cluster.data(host(3)).len(), 500);
-    // The entries to each follower, then the commit index to each.
+    // Each follower gets one append with the entries, then one with the commit index.
     assert_eq!(cluster.count(MessageType::MsgAppend), 4);
     let positions = proposed(&cluster, host(1));
     assert_eq!(positions.iter().map(|(ticket, _)| *ticket).collect::<Vec<_>>(), tickets);
@@ -165,7 +165,7 @@ fn a_vote_leaves_only_once_it_is_durable() {
     cluster.hosts.get_mut(&host(3)).unwrap().writes = false;
     cluster.input(host(1), Input::Campaign);
     cluster.settle();
-    // The pre-vote binds no host and is answered at once. The vote waits.
+    // A pre-vote binds no host and is answered at once. The real vote waits for the disk.
     assert_eq!(cluster.status(host(1)).role, Role::Candidate);
     let request = cluster.hosts[&host(2)].requests.back().unwrap();
     assert_eq!(request.hard_state.unwrap().vote, Some(host(1)));
@@ -604,7 +604,7 @@ fn refused(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Refusal)> {
     })
 }
 
-/// The answered reads, with the index of each that was not dropped.
+/// The answered reads, each with its index; `None` for a read that was dropped.
 fn reads(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
     told(cluster, id, |effect| {
         if let Effect::ReadDropped { ticket } = effect {

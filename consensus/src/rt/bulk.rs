@@ -37,7 +37,7 @@ const CONNECT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for a response.
 const ANSWER_TIME: Duration = Duration::from_secs(30);
 
-/// How every version refuses a request that it does not know.
+/// The reason with which every version refuses a request that it does not know.
 const EMPTY_REQUEST: &str = "an empty request";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,8 +67,8 @@ pub trait BulkSource: Send + Sync + 'static {
     /// Handles a request of the host process on `from`.
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String>;
 
-    /// Serves a connection that the host process on `from` wants as a raw stream. Must not block. The
-    /// future is dropped when that host is removed or the transport stops.
+    /// Serves a connection that the host process on `from` wants to use as a raw stream. Must not
+    /// block. The future is dropped when that host is removed or the transport stops.
     fn stream(&self, _from: HostId, request: StreamRequest) -> Serving {
         Box::pin(request.refuse("this host takes no streams"))
     }
@@ -109,7 +109,6 @@ pub struct BulkClient {
 }
 
 impl BulkClient {
-    /// The host at the other end.
     pub const fn host(&self) -> HostId {
         self.host
     }
@@ -140,7 +139,7 @@ impl BulkClient {
         Ok(client)
     }
 
-    /// The first entries in `from..until`. Ask again after the last one.
+    /// Fetches the first entries in `from..until`. The caller asks again for the rest.
     pub async fn entries(&mut self, from: LogIndex, until: LogIndex) -> Result<Vec<LogEntry>, BulkError> {
         let mut request = peer::FetchEntries::new();
         request.from = from.get();
@@ -163,7 +162,7 @@ impl BulkClient {
         Ok(entries)
     }
 
-    /// A part of a chapter's file from an offset on.
+    /// Fetches a part of a chapter's file, beginning at an offset.
     pub async fn chapter_file(
         &mut self,
         chapter: u64,
@@ -184,7 +183,7 @@ impl BulkClient {
         }
     }
 
-    /// A request for the host process of the peer.
+    /// Sends an opaque request to the peer's host process, and returns the response.
     pub async fn owner(&mut self, request: Bytes) -> Result<Bytes, BulkError> {
         let mut wire = peer::BulkRequest::new();
         wire.set_owner(request);

@@ -16,7 +16,8 @@ use super::proto::peer;
 
 /// The largest message. Appends are limited to 1 MiB or one entry, and commands are smaller.
 pub(super) const MAX_FRAME: usize = 8 << 20;
-/// The largest greeting. The sender has only shown a certificate so far.
+/// The maximum size of a greeting. It is small, since the sender has only presented a certificate
+/// so far.
 pub(super) const MAX_HELLO: usize = 1 << 10;
 /// The only protocol version so far.
 pub(super) const PROTOCOL: u32 = 1;
@@ -71,7 +72,7 @@ impl Kind {
 pub(super) enum Frame {
     Hello(Hello),
     Message(PeerMessage),
-    /// A keepalive, with the sender's further addresses if they have changed.
+    /// A keepalive, with the sender's further (fallback) addresses if they have changed.
     Idle(Option<Vec<SocketAddr>>),
     /// The receiver was removed from the cluster.
     Removed,
@@ -79,7 +80,7 @@ pub(super) enum Frame {
     IncarnationMismatch,
     /// Another machine has the receiver's identity.
     Twin(TwinSign),
-    /// Messages on connections of their own.
+    /// A message that travels on a connection other than raft's.
     Extra(Extra),
 }
 

@@ -43,9 +43,9 @@ use super::tls::{self, PeerTls, TlsSetup, TlsSetupError};
 
 /// The maximum size of a request. It is small, since the client is not authenticated yet.
 pub(super) const MAX_REQUEST: usize = 8 << 10;
-/// The largest response: a certificate, two authorities and the members.
+/// The maximum size of a response, which has a certificate, two CA certificates and the members.
 const MAX_ANSWER: usize = 256 << 10;
-/// Maximum time for a connection.
+/// The timeout for connecting.
 const CONNECT_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for the response. A leader must be found and an entry committed.
 pub(super) const ANSWER_TIME: Duration = Duration::from_secs(30);
@@ -62,7 +62,7 @@ pub struct JoinToken {
     secret: [u8; 32],
 }
 
-/// Why a text is no join token.
+/// Why a text is not a valid join token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     /// The text does not consist of the version and three other parts, separated by dots.
@@ -76,12 +76,13 @@ pub enum TokenError {
 }
 
 impl JoinToken {
-    /// A token for the cluster whose authority's key has this hash. `id` and `secret` are random.
+    /// Creates a token for the cluster whose CA key has the hash `authority`. `id` and `secret` are
+    /// random.
     pub const fn new(authority: [u8; 32], id: [u8; 16], secret: [u8; 32]) -> Self {
         Self { authority, id, secret }
     }
 
-    /// Reads the output of [`fmt::Display`].
+    /// Parses the output of [`fmt::Display`].
     pub fn parse(text: &str) -> Result<Self, TokenError> {
         let parts: Vec<&str> = text.trim().split('.').collect();
         let [VERSION, authority, id, secret] = parts.as_slice() else {
@@ -145,7 +146,7 @@ impl HostKey {
         Ok(Self { pair, pkcs8 })
     }
 
-    /// The key in PEM. Only this host may read it.
+    /// The private key in PEM. Only this host may read it.
     pub fn pem(&self) -> String {
         tls::pem("PRIVATE KEY", &self.pkcs8)
     }
@@ -177,7 +178,7 @@ pub struct JoinRequest {
 }
 
 impl JoinRequest {
-    /// Whether the request proves the secret that belongs to `verifier`.
+    /// Whether the request is signed with the token secret whose public key is `verifier`.
     pub fn is_proven_by(&self, verifier: &[u8; 32]) -> bool {
         UnparsedPublicKey::new(&ED25519, verifier).verify(&self.text, &self.signature).is_ok()
     }
@@ -188,12 +189,12 @@ impl JoinRequest {
 pub enum Certified {
     Issued {
         certificate_pem: Vec<u8>,
-        /// The authorities to trust.
+        /// The CA certificates to trust.
         ca_pem: Vec<u8>,
         /// Opaque information for a new host.
         details: Bytes,
     },
-    /// Another host signs certificates. Ask there.
+    /// Another host signs certificates, and the client should ask that host.
     Elsewhere {
         address: SocketAddr,
     },
@@ -214,8 +215,8 @@ pub trait JoinHandler: Send + Sync + 'static {
     /// Renews a member's certificate for this public key, which the member has proved to own.
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_>;
 
-    /// Like [`Self::renew`], for a member whose certificate has expired. The member cannot vote
-    /// until it has a new one, so there may be no leader to wait for.
+    /// Renews the certificate of a member after it has expired. The member cannot vote until it has
+    /// a new one, so there may be no leader to wait for.
     fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
         self.renew(host, public_key)
     }
@@ -231,7 +232,7 @@ pub trait JoinHandler: Send + Sync + 'static {
     }
 }
 
-/// Why there is no certificate.
+/// Why a join or a renewal yielded no certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     /// A key cannot be generated or used.
@@ -239,14 +240,14 @@ pub enum JoinError {
     Key,
     #[error("set up TLS")]
     Tls(#[from] TlsSetupError),
-    /// The host cannot be reached, or does not match the token or the authority.
+    /// The host cannot be reached, or its certificate does not match the token or the CA.
     #[error("connect to {address}")]
     Connect {
         address: SocketAddr,
         #[source]
         source: std::io::Error,
     },
-    /// Another service listens there, such as the console.
+    /// Another service, such as the console, listens on that port.
     #[error("{address} is not a peer port; use the port for the cluster's other hosts, such as 7100")]
     OtherPort {
         address: SocketAddr,
@@ -271,7 +272,8 @@ pub enum JoinError {
 }
 
 impl JoinError {
-    /// Explains a refused handshake to an administrator with a token and an address.
+    /// Turns a failed handshake into an error that helps the administrator who gave the token and
+    /// the address.
     fn explained_to_joiner(self) -> Self {
         let Self::Connect { address, source } = self else { return self };
         match source.get_ref().and_then(|source| source.downcast_ref()) {
@@ -285,8 +287,8 @@ impl JoinError {
     }
 }
 
-/// Asks the host at `address` for permission to join. The token verifies that host before anything
-/// is sent.
+/// Asks the host at `address` for permission to join. That host is verified against the token
+/// before anything is sent.
 pub async fn join(
     token: &JoinToken,
     address: SocketAddr,
@@ -296,8 +298,8 @@ pub async fn join(
     join_from(None, token, address, key, details).await
 }
 
-/// Like [`join`], but connects from a given local address, which proves to the other host that this
-/// machine has that address.
+/// Does the same as [`join`], but connects from a given local address. This proves to the other
+/// host that this machine has that address.
 pub async fn join_from(
     source: Option<IpAddr>,
     token: &JoinToken,
@@ -380,12 +382,12 @@ fn exporter<D>(connection: &rustls::ConnectionCommon<D>, address: SocketAddr) ->
     export(connection).ok_or(JoinError::Broken { address })
 }
 
-/// A secret that only the two ends of this connection know.
+/// Exports a secret from the TLS session, which only the two ends of this connection know.
 pub(super) fn export<D>(connection: &rustls::ConnectionCommon<D>) -> Option<[u8; 32]> {
     connection.export_keying_material([0; 32], EXPORTER, None).ok()
 }
 
-/// The text to sign.
+/// Builds the bytes to sign: a label, the exported TLS secret, and each part with its length.
 fn text(exporter: &[u8; 32], parts: &[&[u8]]) -> Vec<u8> {
     let mut text = b"palisade join 1\0".to_vec();
     text.extend_from_slice(exporter);
@@ -410,7 +412,7 @@ pub(super) fn check_join(request: peer::Join, exporter: &[u8; 32], source: IpAdd
     })
 }
 
-/// The public key of a renewal, if it belongs to the sender.
+/// Returns the public key of a renewal request, if the sender has proved that it owns the key.
 pub(super) fn check_renewal(request: peer::Renew, exporter: &[u8; 32]) -> Option<Bytes> {
     let text = text(exporter, &[&request.public_key]);
     is_own_key(&request.public_key, &text, &request.key_signature).then_some(request.public_key)

@@ -20,16 +20,16 @@ pub enum PeerMessage {
     },
     /// Answers a ping.
     Pong {
-        /// The ping's time.
+        /// The `sent_at` of the ping.
         echo_sent_at: Timestamp,
         /// The answering host's clock.
         received_at: Timestamp,
     },
     /// A command for the leader.
     Forward {
-        /// The sender's id for it.
+        /// The sender's id for the command.
         ticket: u64,
-        /// The command.
+        /// The encoded command.
         payload: Bytes,
     },
     /// The outcome of a forwarded command.
@@ -41,7 +41,7 @@ pub enum PeerMessage {
 }
 
 impl PeerMessage {
-    /// Whether only a leader or a candidate sends this.
+    /// Whether only a leader or a candidate sends this kind of message.
     pub fn needs_a_vote(&self) -> bool {
         use MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
         match self {
@@ -68,7 +68,7 @@ impl PeerMessage {
 /// Distinguishes a host's process from that of a copied machine with the same certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Instance {
-    /// Random at each start; 0 from versions that generate none.
+    /// A random number that is generated at each start; 0 from versions that generate none.
     pub run: u64,
     /// The host's address, if its data directory first ran at another one.
     pub moved_to: Option<SocketAddr>,
@@ -82,7 +82,7 @@ pub enum TwinSign {
         "the cluster knows the host at {0}, and this data directory was copied or moved to another address"
     )]
     KnownAt(SocketAddr),
-    /// Another process of the host is connected, and goes on sending.
+    /// Another process with the same host id is connected, and keeps sending.
     #[error("the host is connected already, from {0}")]
     ConnectedFrom(IpAddr),
 }

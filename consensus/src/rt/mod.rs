@@ -49,7 +49,7 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/mod.rs"));
 }
 
-/// An error with all its causes in one line.
+/// Formats an error and all its causes as one line.
 fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     let sources = std::iter::successors(Some(error), |error| error.source());
     sources.map(ToString::to_string).collect::<Vec<_>>().join(": ")

@@ -1,7 +1,7 @@
 //! Connections between two paired clusters, on the cluster port of one of them.
 //!
-//! Each side has a key for this pairing alone, and knows the hash of the other's. No authority is
-//! involved, so neither key opens anything else in either cluster.
+//! Each side has a key for this pairing alone, and knows the hash of the other side's key. No CA is
+//! involved, so neither key gives access to anything else in either cluster.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,12 +24,12 @@ use tokio_rustls::{StartHandshake, TlsConnector};
 use super::bulk::{RawStream, Serving};
 use super::tls::{key_hash, no_tls12, signature_checks, without_resumption};
 
-/// Leads only to the [`PairingHandler`].
+/// The ALPN protocol of paired clusters. Such a connection reaches only the [`PairingHandler`].
 pub(super) const PAIRING_ALPN: &[u8] = b"palisade-site";
-/// What follows the pairing's id in the server name.
+/// The suffix after the pairing's id in the TLS server name.
 const NAME_SUFFIX: &str = ".invalid";
 
-/// One side's key for a pairing, with a certificate that it has signed itself.
+/// One side's key for a pairing, with a self-signed certificate.
 #[derive(Clone)]
 pub struct PairingKey {
     /// The certificate in DER.
@@ -58,7 +58,7 @@ pub struct PairingClient {
     pub pin: [u8; 32],
 }
 
-/// Serves other clusters.
+/// Serves connections from paired clusters.
 pub trait PairingHandler: Send + Sync + 'static {
     /// This cluster's key for a pairing; `None`: there is no such pairing.
     fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
@@ -66,11 +66,11 @@ pub trait PairingHandler: Send + Sync + 'static {
     /// Whether a client is the paired cluster. Any other client counts as unauthenticated.
     fn is_paired(&self, client: PairingClient) -> bool;
 
-    /// Serves a connection to its end.
+    /// Serves a connection until it ends.
     fn serve(self: Arc<Self>, client: PairingClient, stream: RawStream) -> Serving;
 }
 
-/// Connects to the cluster that has the key with the hash `pin`. It has no time limit.
+/// Connects to the cluster whose key has the hash `pin`. There is no timeout.
 pub async fn connect(
     address: SocketAddr,
     pairing: PairingId,

@@ -24,7 +24,7 @@ impl PublicKeyData for PublicKey {
 
 pub(super) const CLUSTER: ClusterId = ClusterId::new([7; 16]);
 
-/// The authority of a cluster.
+/// The CA of a test cluster.
 pub(super) struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -48,13 +48,13 @@ impl Authority {
         self.tls_named(&[host_uri(CLUSTER, HostId::new(id))])
     }
 
-    /// The certificate of a host that expired this long ago.
+    /// Issues a host certificate that expired `ago` before now.
     pub(super) fn expired_tls(&self, id: u64, ago: Duration) -> PeerTls {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
         self.tls_until(&[host_uri(CLUSTER, HostId::new(id))], now - ago)
     }
 
-    /// A certificate for the public key of another host.
+    /// Issues a certificate for the public key of another host.
     pub(super) fn certify(&self, id: u64, public_key: &[u8]) -> Vec<u8> {
         let mut params = CertificateParams::default();
         let name = host_uri(CLUSTER, HostId::new(id));

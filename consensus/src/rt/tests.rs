@@ -139,8 +139,8 @@ impl Cluster {
         };
         let transport = Transport::start(&Handle::current(), config, listener, inbox.clone()).unwrap();
         let (read, seen) = watch::channel(Vec::new());
-        // Mixed with the host's number. The plain number would give all hosts the same timeouts and
-        // split votes.
+        // The seed is mixed with the host's number. The plain number as a seed would give all hosts
+        // the same timeouts, and votes would split.
         let seed = host.get() << 32;
         let core = Core::new(&CoreConfig::new(host), restored, Box::new(wal.reader()), seed).unwrap();
         let output = transport.sender();
@@ -254,7 +254,8 @@ impl Driver {
                     DriverInput::Peer(PeerEvent { from, input }) => inputs.extend(peer_input(from, input)),
                 }
             }
-            // After the inbox was read, but before its inputs are handled.
+            // The writer's progress must be read after the inbox, but before the inputs are
+            // handled.
             let persisted = self.writer.persisted();
             if self.persisted < persisted {
                 self.persisted = persisted;

@@ -1,5 +1,5 @@
-//! Identifies peers by mutual TLS 1.3. Both certificates come from the cluster's own authority and
-//! name the host in a URI.
+//! Identifies peers by mutual TLS 1.3. Both certificates come from the cluster's own CA and name
+//! the host in a URI.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, TrustAnchor, UnixTime};
 use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
-/// The methods that rustls wants of every verifier.
+/// Implements the methods that rustls requires of every verifier.
 macro_rules! signature_checks {
     () => {
         fn verify_tls12_signature(
@@ -48,12 +48,12 @@ macro_rules! signature_checks {
 }
 pub(super) use signature_checks;
 
-/// Only for connections between peers, so that a peer port and a web port cannot be confused.
+/// The ALPN protocol between peers. It keeps a peer port and a web port from being confused.
 const ALPN: &[u8] = b"palisade-peer";
-/// For hosts without a certificate. It only leads to the join service.
+/// The ALPN protocol of hosts without a certificate. It reaches only the join service.
 pub(super) const JOIN_ALPN: &[u8] = b"palisade-join";
-/// For members that renew their certificate, even one that expired recently. It only leads to the
-/// renewal service.
+/// The ALPN protocol of members that renew their certificate, even one that expired recently. It
+/// reaches only the renewal service.
 pub(super) const RENEW_ALPN: &[u8] = b"palisade-renew";
 /// How long after its expiry a certificate can be renewed, so that a host can return after a long
 /// downtime.
@@ -62,11 +62,11 @@ const RENEW_GRACE: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// The certificates of a host in PEM.
 #[derive(Clone)]
 pub struct PeerTls {
-    /// The cluster's authorities. There are two while one replaces the other.
+    /// The cluster's CA certificates. There are two while one CA replaces the other.
     pub ca_pem: Vec<u8>,
-    /// This host's certificate and its chain to an authority.
+    /// This host's certificate and its chain to a CA.
     pub cert_pem: Vec<u8>,
-    /// The certificate's key.
+    /// The certificate's private key.
     pub key_pem: Vec<u8>,
 }
 
@@ -84,7 +84,7 @@ pub enum TlsSetupError {
     Missing {
         what: &'static str,
     },
-    /// The certificate of an authority is invalid.
+    /// A CA certificate is invalid.
     #[error("use certificate of the authority")]
     Authority {
         source: webpki::Error,
@@ -97,13 +97,12 @@ pub enum TlsSetupError {
     /// This host's own certificate names another host.
     #[error("own certificate names host {named}")]
     WrongHost {
-        /// The host it names.
         named: HostId,
     },
     /// The certificate belongs to another key.
     #[error("the private key does not belong to the certificate")]
     OtherKey,
-    /// The TLS library rejects them.
+    /// The TLS library rejects the certificates or the key.
     #[error("set up TLS")]
     Library {
         source: TlsError,
@@ -115,24 +114,23 @@ pub enum TlsSetupError {
 pub enum IdentityError {
     #[error("certificate cannot be read")]
     Unreadable,
-    /// It must name exactly one host.
+    /// The certificate does not name exactly one host.
     #[error("certificate names {count} hosts")]
     Names {
         /// The number of named hosts.
         count: usize,
     },
-    /// No authority in its chain has the key in the join token.
+    /// No CA in the certificate's chain has the key that the join token names.
     #[error("no authority in the chain has the key in the join token")]
     OtherAuthority,
-    /// It belongs to another cluster.
+    /// The certificate belongs to another cluster.
     #[error("certificate belongs to cluster {cluster}")]
     OtherCluster {
-        /// The cluster it names.
         cluster: ClusterId,
     },
 }
 
-/// The URI of a host in its certificate.
+/// The URI by which a certificate names a host.
 pub fn host_uri(cluster: ClusterId, host: HostId) -> String {
     format!("cluster:{cluster}/host/{host}")
 }
@@ -160,10 +158,10 @@ fn parse_uri(uri: &str) -> Option<(ClusterId, HostId)> {
 pub(super) struct TlsSetup {
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    /// Requires no client certificate. Sends the authorities with the host's certificate, so that
-    /// the joiner can check its token.
+    /// The configuration for joins. It requires no client certificate, and sends the CA
+    /// certificates with the host's own, so that the joining host can check them against its token.
     pub(super) join_server: Arc<ServerConfig>,
-    /// Accepts a certificate that expired recently.
+    /// The configuration for renewals, which accepts a certificate that expired recently.
     pub(super) renew_server: Arc<ServerConfig>,
     pub(super) renew_client: Arc<ClientConfig>,
     /// Rejects expired certificates, without a grace period.
@@ -239,7 +237,7 @@ pub(super) fn without_resumption(mut config: ServerConfig, alpn: &[u8]) -> Serve
     config
 }
 
-/// A client that only knows the hash of an authority's public key.
+/// Builds the configuration of a client that knows only the hash of a CA's public key.
 pub(super) fn pinned_client(pin: [u8; 32]) -> Result<ClientConfig, TlsSetupError> {
     let provider = Arc::new(ring::default_provider());
     let algorithms = provider.signature_verification_algorithms;
@@ -262,15 +260,15 @@ pub fn key_hash(certificate: &CertificateDer<'_>) -> Result<[u8; 32], IdentityEr
     digest.as_ref().try_into().map_err(|_| IdentityError::Unreadable)
 }
 
-/// The hashes of all authorities in PEM, in order; see [`key_hash`].
+/// The key hashes of all CA certificates in `ca_pem`, in order; see [`key_hash`].
 pub fn authority_hashes(ca_pem: &[u8]) -> Result<Vec<[u8; 32]>, TlsSetupError> {
     let authorities = certificates(ca_pem, "authority")?;
     let hashes = authorities.iter().map(key_hash).collect::<Result<_, _>>();
     hashes.map_err(|source| TlsSetupError::OwnCertificate { source })
 }
 
-/// The authority in PEM that directly signed the first of these certificates, if there is one; see
-/// [`key_hash`]. The certificate must be valid at the time `at`.
+/// The [`key_hash`] of the CA in `ca_pem` that directly signed the first certificate in `cert_pem`,
+/// if there is one. That certificate must be valid at the time `at`.
 pub fn authority_of(cert_pem: &[u8], ca_pem: &[u8], at: UnixTime) -> Result<Option<[u8; 32]>, TlsSetupError> {
     let algorithms = ring::default_provider().signature_verification_algorithms;
     let shown = certificates(cert_pem, "certificate")?;
@@ -305,15 +303,15 @@ pub(super) fn pem(label: &str, der: &[u8]) -> String {
     pem
 }
 
-/// The hash of the first authority in PEM; see [`key_hash`].
+/// The key hash of the first CA certificate in `ca_pem`; see [`key_hash`].
 pub fn authority_hash(ca_pem: &[u8]) -> Result<[u8; 32], TlsSetupError> {
     let authorities = certificates(ca_pem, "authority")?;
     let first = authorities.first().ok_or(TlsSetupError::Missing { what: "authority" })?;
     key_hash(first).map_err(|source| TlsSetupError::OwnCertificate { source })
 }
 
-/// Accepts a server if its chain ends in the authority with this key and its own certificate names
-/// a host.
+/// Accepts a server if its chain ends in the CA with the pinned key and its own certificate names a
+/// host.
 #[derive(Debug)]
 struct PinnedVerifier {
     pin: [u8; 32],
@@ -356,8 +354,8 @@ fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'st
     Ok(parsed)
 }
 
-/// Accepts a certificate if an authority of the cluster signed it and it names a host of the
-/// cluster. The connection checks later which host it is and whether it is a member.
+/// Accepts a certificate if a CA of the cluster signed it and it names a host of the cluster. The
+/// connection checks later which host it is and whether that host is a member.
 #[derive(Debug, Clone)]
 struct ClusterVerifier {
     /// How long an expired client certificate is still accepted.
@@ -430,7 +428,8 @@ impl ClientCertVerifier for ClusterVerifier {
     ) -> Result<ClientCertVerified, TlsError> {
         let verify = |at| self.verify(end_entity, intermediates, at, KeyUsage::client_auth());
         let then = UnixTime::since_unix_epoch(Duration::from_secs(now.as_secs()).saturating_sub(self.grace));
-        // Valid now, or at the beginning of the grace period.
+        // The certificate must be valid now, or have been valid at the beginning of the grace
+        // period.
         verify(now).or_else(|error| if self.grace.is_zero() { Err(error) } else { verify(then) })?;
         Ok(ClientCertVerified::assertion())
     }

@@ -45,10 +45,9 @@ const MAX_SERVED: usize = 16;
 const MAX_STREAMS: usize = 160;
 /// Pause after a failed accept, so that a lack of file descriptors does not cause a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Maximum time for closing connections before they are cut.
+/// The time that connections get to close in an orderly way before they are aborted.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
 
-/// Configuration of a transport.
 #[derive(Clone)]
 pub struct TransportConfig {
     pub identity: WalIdentity,
@@ -66,16 +65,16 @@ pub struct TransportConfig {
 /// The other members that this host knows.
 pub type Peers = BTreeMap<HostId, Peer>;
 
-/// A member.
+/// What this host knows about another member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
     pub address: SocketAddr,
-    /// The member's incarnation, if it is in the log. A host that shows another one has lost
-    /// acknowledged entries and perhaps a vote, and is rejected.
+    /// The member's incarnation (the id of its data directory), if the log has it. A host that
+    /// presents another one has lost acknowledged entries and perhaps a vote, and is rejected.
     pub incarnation: Option<Incarnation>,
 }
 
-/// Services besides raft. Missing ones are not served.
+/// The services on the cluster port besides raft. A service that is `None` is not offered.
 #[derive(Clone, Default)]
 pub struct Services {
     /// Provides old entries and chapters.
@@ -86,7 +85,7 @@ pub struct Services {
     pub datagrams: Option<Arc<dyn TakeDatagrams>>,
     /// Serves paired clusters.
     pub pairings: Option<Arc<dyn super::pairing::PairingHandler>>,
-    /// Further addresses of this host and the others.
+    /// The further (fallback) addresses of this host and the others.
     pub paths: Arc<Paths>,
 }
 
@@ -109,7 +108,7 @@ pub enum PeerInput {
     IncarnationMismatch,
     /// The peer reports that another machine has this host's identity, and rejects this one.
     Twin(TwinSign),
-    /// A second machine showed the peer's identity, and was rejected.
+    /// A second machine presented the peer's identity, and was rejected.
     TwinRefused {
         /// The source address of the rejected connection.
         source: IpAddr,
@@ -127,11 +126,11 @@ pub struct PeerEvent {
 #[must_use = "a lost raft message is worth an Input::Unreachable"]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Delivery {
-    /// Queued. It may still be lost with the connection.
+    /// The message is queued. It may still be lost with the connection.
     Queued,
-    /// Queued, and the oldest raft message to the same host was dropped.
+    /// The message is queued, and the oldest raft message to the same host was dropped.
     DroppedOldest,
-    /// Lost, because the host is not connected or its queue is full.
+    /// The message is lost, because the host is not connected or its queue is full.
     Lost,
 }
 
@@ -149,7 +148,8 @@ pub enum TransportError {
     },
 }
 
-/// All connections of a host. Dropping it cuts them; [`Transport::shutdown`] closes them.
+/// All connections of a host. Dropping the transport aborts them, and [`Transport::shutdown`]
+/// closes them in an orderly way.
 pub struct Transport {
     shared: Arc<Shared>,
     peers: Arc<watch::Sender<Peers>>,
@@ -184,8 +184,8 @@ struct Shared {
 }
 
 impl Transport {
-    /// Starts listening and dialling on `runtime`. All inputs go to `inbox`. While it is full, no
-    /// more data is read. `listener` is already bound.
+    /// Starts listening and dialling on `runtime`. All inputs go to `inbox`. While the inbox is
+    /// full, no more data is read. `listener` is already bound.
     pub fn start(
         runtime: &Handle,
         config: TransportConfig,
@@ -262,8 +262,7 @@ impl PeerSender {
     }
 
     /// Closes all connections, which are reopened at once with the current certificates. Needed
-    /// when an authority or a host is no longer trusted, since existing connections were checked
-    /// earlier.
+    /// when a CA or a host is no longer trusted, since existing connections were checked earlier.
     pub fn reconnect(&self) {
         let links: Vec<_> = self.shared.lock_links().values().cloned().collect();
         for link in links.iter() { link.close(); }
@@ -275,7 +274,6 @@ impl PeerSender {
         self.peers.send_replace(peers);
     }
 
-    /// The connected hosts.
     #[cfg(test)]
     fn connected(&self) -> BTreeSet<HostId> {
         self.shared.lock_links().keys().copied().collect()
@@ -299,7 +297,7 @@ impl Shared {
         drop(stop.wait_for(|stop| *stop).await);
     }
 
-    /// The members that this host dials.
+    /// The members with a lower id, which this host dials.
     fn older_peers(&self) -> Vec<HostId> {
         let peers = self.peers.borrow();
         let older = peers.keys().filter(|peer| **peer < self.identity.host);
@@ -330,7 +328,7 @@ impl Shared {
         if is_one { Origin::Member } else { Origin::Elsewhere }
     }
 
-    /// Where a member may be reached, its configured address first.
+    /// The addresses at which a member may be reached, the configured one first.
     fn addresses_of(&self, host: HostId) -> Vec<SocketAddr> {
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
@@ -364,7 +362,7 @@ impl Shared {
         self.is_among(&self.peers.borrow(), host)
     }
 
-    /// Whether the log has another incarnation of the host than this one.
+    /// Whether the log has an incarnation of the host that differs from `shown`.
     fn has_other_incarnation(&self, host: HostId, shown: Incarnation) -> bool {
         is_another(&self.peers.borrow(), host, shown)
     }
@@ -374,7 +372,7 @@ impl Shared {
         peers.contains_key(&host) || may_be_new()
     }
 
-    /// Makes this the host's connection and closes an older one.
+    /// Makes `link` the host's current connection, and closes an older one.
     fn register(&self, host: HostId, link: Link) -> Arc<Link> {
         let link = Arc::new(link);
         let mut links = self.lock_links();
@@ -401,7 +399,8 @@ impl Shared {
     }
 }
 
-/// Datagrams are optional: without a port for them, the host continues.
+/// Binds the UDP port for datagrams; `None` if that fails. Datagrams are optional, so the host
+/// continues without them.
 fn bind_datagrams(address: SocketAddr) -> Option<UdpSocket> {
     let bound = UdpSocket::bind(address).and_then(|socket| {
         socket.set_nonblocking(true)?;
@@ -421,7 +420,7 @@ fn is_another(peers: &Peers, host: HostId, shown: Incarnation) -> bool {
 
 /// Receives all inputs from peers.
 pub trait Inbox: Send + Sync + 'static {
-    /// Delivers an input. Waits while there is no room, and meanwhile nothing more is read from
+    /// Delivers an input. Waits while the inbox is full, and meanwhile nothing more is read from
     /// that peer. An inbox without a reader accepts and drops everything.
     fn deliver(&self, event: PeerEvent) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
 }
@@ -474,8 +473,8 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, main_
             }
         };
         let origin = shared.origin(source);
-        // Phones and guests share the networks of the further addresses, and get no handshake
-        // there.
+        // Phones and guests share the networks of the further addresses, so only members get a
+        // handshake there.
         if !is_for_all && origin == Origin::Elsewhere {
             tracing::debug!(%source, "a stranger at a further address; closing its connection");
             continue;

@@ -32,9 +32,9 @@ use crate::core::PersistRequest;
 /// is this far behind, the driver waits too.
 const MAX_REQUESTS: usize = 1_024;
 const IDLE_STEP: Duration = Duration::from_millis(10);
-/// Idle steps after which a commit index is written in a batch of its own, besides the one that it
-/// spends in [`HeldCommit`]. Recovery cannot distinguish the last batch from damage, and this keeps
-/// that batch short.
+/// Idle steps after which a commit index is written in a batch of its own, in addition to the step
+/// that it waits in [`HeldCommit`]. Recovery cannot tell an incomplete last batch from damage, and
+/// this keeps the last batch short.
 const IDLE_STEPS_TO_COMMIT: u32 = 4;
 
 /// The driver's handle of the writer.
@@ -54,7 +54,7 @@ struct Durable {
     leave_behind: AtomicU64,
 }
 
-/// The durable commit index. No checkpoint may cover entries after it.
+/// A handle that reads the durable commit index. No checkpoint may cover entries after that index.
 pub struct DurableCommit(Arc<Durable>);
 
 impl DurableCommit {
@@ -90,8 +90,8 @@ impl Writer {
         }
     }
 
-    /// The highest request that is durable with all earlier ones. Read it after the inbox, and pass it
-    /// to the core before the inputs from the inbox.
+    /// The highest request that is durable together with all earlier ones. The driver must read
+    /// this after the inbox, and pass it to the core before the inputs from the inbox.
     pub fn persisted(&self) -> u64 {
         self.durable.number.load(Ordering::Acquire)
     }
@@ -102,8 +102,8 @@ impl Writer {
     }
 
     /// Removes whole files whose entries are all below `index`, with the next write or idle step.
-    /// The core must know it already ([`Input::Retired`](crate::core::Input::Retired)), and the
-    /// removed entries must be durable elsewhere.
+    /// The core must have been informed already ([`Input::Retired`](crate::core::Input::Retired)),
+    /// and the removed entries must be durable elsewhere.
     pub fn retire_below(&self, index: LogIndex) {
         self.durable.retire_below.fetch_max(index.get(), Ordering::AcqRel);
     }
@@ -135,7 +135,8 @@ impl Drop for Writer {
 }
 
 struct Writing<D: Disk, O, W> {
-    // Declared before the log, whose lock must outlive it.
+    // This field is declared before the log, so that it is dropped while the log's lock is still
+    // held.
     spares: Spares,
     wal: Wal<D>,
     requests: Receiver<PersistRequest>,
@@ -144,7 +145,7 @@ struct Writing<D: Disk, O, W> {
     wake: W,
     /// The newest hard state, durable or not.
     hard_state: HardState,
-    /// Taken from the queue, but written on its own.
+    /// A request that was taken from the queue, but must begin a batch of its own.
     held: Option<PersistRequest>,
     /// Entries below this index were removed.
     retired_below: u64,
@@ -195,7 +196,7 @@ where
         }
         let mut idle_steps = 0_u32;
         loop {
-            if !self.commit_waits() {
+            if !self.has_unwritten_commit() {
                 return Ok(self.requests.recv().ok());
             }
             match self.requests.recv_timeout(IDLE_STEP) {
@@ -203,7 +204,7 @@ where
                 Err(RecvTimeoutError::Disconnected) => return Ok(None),
                 Err(RecvTimeoutError::Timeout) => idle_steps = idle_steps.saturating_add(1),
             }
-            if idle_steps >= IDLE_STEPS_TO_COMMIT && self.commit_waits() {
+            if idle_steps >= IDLE_STEPS_TO_COMMIT && self.has_unwritten_commit() {
                 self.write_commit()?;
             }
         }
@@ -230,7 +231,8 @@ where
         self.hard_state = gathered.hard_state().unwrap_or(self.hard_state);
         gathered.write(&mut self.wal, self.hard_state)?;
         let (number, then) = gathered.into_released();
-        // The number is stored first: an answer to one of the messages must find it updated.
+        // The number is stored before the messages are sent, so that it is up to date when an
+        // answer to one of them arrives.
         self.durable.number.fetch_max(number, Ordering::Release);
         self.note_written();
         for (to, message) in then {
@@ -266,12 +268,12 @@ where
         }
     }
 
-    fn commit_waits(&self) -> bool {
+    fn has_unwritten_commit(&self) -> bool {
         self.wal.durable_hard_state() != self.hard_state
     }
 
     fn write_commit(&mut self) -> Result<(), WriterError> {
-        if !self.commit_waits() {
+        if !self.has_unwritten_commit() {
             return Ok(());
         }
         write_hard_state(&mut self.wal, self.hard_state)?;

@@ -25,15 +25,15 @@ pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
 /// their size.
 const MORE_THAN_RAW: u64 = 1 << 16;
 
-/// The file name that requests the list of saved states, one in each line, instead of a chapter's
-/// file.
+/// The file name by which a host requests the list of saved states, one per line, instead of a
+/// chapter's file.
 const STATES: &str = "states";
 
-/// A host that has chapters.
+/// Another host from which chapters can be fetched.
 pub trait RepairSource {
     fn host(&self) -> HostId;
 
-    /// A part of a chapter's file, from a byte on.
+    /// Fetches a part of a chapter's file, beginning at `offset`.
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError>;
 }
 
@@ -59,7 +59,7 @@ pub enum FetchError {
     OtherSeal {
         chapter: ChapterNumber,
     },
-    /// The file holds more than its seal says.
+    /// The file is larger than its seal allows.
     #[error("{file} of chapter {chapter} is too large")]
     TooLarge {
         chapter: ChapterNumber,
@@ -73,8 +73,8 @@ pub enum FetchError {
     Chapter(#[from] ChapterError),
 }
 
-/// Fetches the chapter of a seal if it is missing. Its predecessor must be here. If the chapter may
-/// wait, only its seal is fetched.
+/// Fetches the chapter whose seal has `hash`, if it is missing. The previous chapter must be on
+/// this host. If `may_wait` allows it, only the seal is fetched now.
 fn chapter<D: Disk>(
     (disk, data): (&D, &Path),
     repair_source: &mut dyn RepairSource,
@@ -99,7 +99,7 @@ fn chapter<D: Disk>(
     Ok(seal)
 }
 
-/// The seal of a chapter, which must have this hash.
+/// Fetches the seal of a chapter, which must have this hash.
 pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: Hash) -> Result<Seal, FetchError> {
     let asked = repair_source.file(chapter, chapter::SEAL, 0);
     let bytes = asked.map_err(|source| FetchError::Ask { chapter, source })?.data;
@@ -145,14 +145,14 @@ pub fn part<D: Disk>(
 }
 
 /// Whether the other host lacks the file because it was erased: then the chapter is complete
-/// without it. A lost file must not pass for an erased one.
+/// without it. A lost file must not be mistaken for an erased one.
 fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part: Part) -> bool {
     part.is_erasable()
         && repair_source.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::is_erased_in_sidecar(&note.data, part))
 }
 
-/// A part of a chapter's file for another host. The name comes from there: only the names of a
-/// chapter's files and the extensions of its saved states are accepted.
+/// Reads a part of a chapter's file for another host. That host chooses the name, so only the names
+/// of a chapter's files and the extensions of its saved states are accepted.
 pub fn file_part<D: Disk>(
     disk: &D, data: &Path,
     (chapter, name): (ChapterNumber, &str),

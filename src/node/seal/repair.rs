@@ -29,8 +29,7 @@ use log_format::wal::WalReader;
 
 use super::fetch::{self, RepairSource};
 
-/// The maximum number of repairs at one start. That is more chapters than a log gets in a human
-/// life.
+/// The maximum number of repairs at one start. That is more chapters than a log gets in a lifetime.
 const MAX_REPAIRS: u32 = 1_000_000;
 
 /// How many chapters before its saved state a start checks. Users ask for recent history at once,
@@ -42,7 +41,7 @@ pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
     ChapterNumber::new(state.get().saturating_sub(CHAPTERS_BEFORE_STATE))
 }
 
-/// The first chapter that a start checks, if the log is committed up to this entry.
+/// The first chapter that the host checks at its start, if the log is committed up to `commit`.
 pub fn first_checked<D: Disk>(place: (&D, &Path), commit: LogIndex) -> ChapterNumber {
     let fits = |header: &Header| !header.name.is_past && header.last <= commit;
     let newest = crate::state::headers(place).into_iter().rfind(fits);
@@ -58,7 +57,7 @@ pub struct Mended {
     pub has_changed: bool,
 }
 
-/// Hosts that may have what is damaged here.
+/// The hosts that may have good copies of this host's damaged chapters.
 pub trait RepairSources {
     /// The reachable hosts, one after the other.
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_>;
@@ -67,15 +66,16 @@ pub trait RepairSources {
 /// A chapter that cannot be used.
 struct Damaged {
     chapter: ChapterNumber,
-    /// Its seal, if that is sound.
+    /// The chapter's seal, unless that is damaged too.
     seal: Option<Seal>,
     parts: Vec<Part>,
     why: ChapterError,
 }
 
-/// Whether the note of the checksums is damaged. A file with a wrong checksum is fetched again,
-/// also if it still unpacks to what was sealed: some bits of a compressed file have no meaning.
-fn is_of_note(why: &ChapterError) -> bool {
+/// Whether the error concerns the chapter's list of checksums. A file with a wrong checksum is
+/// fetched again, even if it still unpacks to what was sealed: some bits of a compressed file have
+/// no meaning.
+fn concerns_checksum_list(why: &ChapterError) -> bool {
     matches!(
         why,
         ChapterError::Damaged { file: chapter::FILES, .. }
@@ -87,7 +87,8 @@ struct Repair<'a, D: Disk> {
     disk: &'a D,
     data: &'a Path,
     log: &'a WalReader<D>,
-    /// Of earlier chapters only the seals are checked, unless the log still has entries of them.
+    /// The first chapter that is checked in full. Of earlier chapters only the seals are checked,
+    /// unless the log still has entries of them.
     first: ChapterNumber,
     /// The seal of the last sound chapter.
     before: Option<Seal>,
@@ -95,8 +96,7 @@ struct Repair<'a, D: Disk> {
     named: Option<BTreeMap<ChapterNumber, Hash>>,
 }
 
-/// Repairs the chapters from `first` on. The error tells an administrator which one cannot be
-/// repaired.
+/// Repairs the chapters from `first` on. The error names the chapter that cannot be repaired.
 pub fn repair<D: Disk>(
     (disk, data): (&D, &Path),
     log: &WalReader<D>,
@@ -112,8 +112,8 @@ pub fn repair<D: Disk>(
     bail!("the chapters are damaged in more than {MAX_REPAIRS} places: replace the disk")
 }
 
-/// Checks these chapters of a running host, or else all chapters and saved states, and fetches what
-/// they lack. Returns also what is still wrong.
+/// Checks the chapters in `only` on a running host, or all chapters and saved states if it is
+/// `None`, and fetches what is missing. Also returns an error for what is still wrong.
 pub(crate) fn mend<D: Disk>(
     history: &History<D>,
     only: Option<&[ChapterNumber]>,
@@ -147,7 +147,7 @@ fn mend_all<D: Disk>(
         if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
             && let Some(damage) = chapter::damage(disk, data, seal)?
         {
-            let is_noted = is_of_note(&damage.why) && chapter::rebuild_sidecar(disk, data, seal, before)?;
+            let is_noted = concerns_checksum_list(&damage.why) && chapter::rebuild_sidecar(disk, data, seal, before)?;
             mended.has_changed |= is_noted;
             if !is_noted { damaged.push((seal, before, damage)); }
         }
@@ -206,8 +206,8 @@ impl<D: Disk> Repair<'_, D> {
         }
     }
 
-    /// Whether a start does not read this chapter: a saved state covers it, or it is of a snapshot that
-    /// was never installed.
+    /// Whether the host can start without reading this chapter: a saved state covers it, or it
+    /// belongs to a snapshot that was never installed.
     fn may_wait(&self, seal: &Seal) -> Result<bool, ChapterError> {
         let is_ahead = self.log.last().index < seal.first.index;
         Ok((seal.chapter < self.first && seal.last.index <= self.log.base().index)
@@ -225,7 +225,7 @@ impl<D: Disk> Repair<'_, D> {
 
     fn mend(&mut self, damaged: &Damaged, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
         let chapter = damaged.chapter;
-        if let Some(seal) = damaged.seal.as_ref() && is_of_note(&damaged.why)
+        if let Some(seal) = damaged.seal.as_ref() && concerns_checksum_list(&damaged.why)
             && chapter::rebuild_sidecar(self.disk, self.data, seal, self.before.as_ref())?
         {
             tracing::warn!(%chapter, "the chapter's checksums are noted again; nothing was lost");
@@ -280,7 +280,7 @@ impl<D: Disk> Repair<'_, D> {
             if let Some(hash) = named.get(&at) {
                 break *hash;
             }
-            // The chapter's own seal is what is damaged.
+            // The chapter's own seal is damaged, so it is not read from the disk.
             let here = (chapter < at).then(|| chapter::seal(self.disk, self.data, at).unwrap_or_default());
             if let Some(seal) = here.flatten() {
                 at = previous(at);

@@ -22,7 +22,7 @@ use crate::seal::repair::{RepairSources, repair};
 /// The source of the state from which the fold continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
-    /// A checkpoint, which proves nothing: no state may be saved from it.
+    /// A checkpoint. It is not verified, so no saved state may be derived from it.
     Checkpoint,
     /// A saved state, or the beginning of the log.
     Log,
@@ -75,7 +75,8 @@ pub fn newest_of_the_past<D: Disk>(history: &History<D>, upto: LogIndex) -> Opti
     newest(history, &[], |header| header.name.is_past && header.last <= upto)
 }
 
-/// Saves a state of the past as a whole one, so that every later fold can begin there.
+/// Saves a state of the past (one without the attack log) as a whole state, so that every later
+/// fold can begin there.
 pub fn go_on_from<D: Disk>(history: &History<D>, header: &Header, past: &Folded) -> anyhow::Result<()> {
     tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
     write(history, past, Name { is_past: false, ..header.name }, header.last).map(drop)

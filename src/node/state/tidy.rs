@@ -9,14 +9,14 @@ use projections::saved::Forgotten;
 
 use super::{load, write_as};
 
-/// With more states of the past, or more bytes, they are thinned out.
+/// The states of the past are thinned out once they exceed this number or the byte limit.
 const MAX_FILES: usize = 512;
 const MAX_BYTES: u64 = 1 << 30;
 
 /// Which older states are written again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rewrite {
-    /// Only those that become states of the past now.
+    /// Only the whole states that now become states of the past.
     Whole,
     /// Also the states of the past that still hold data to erase.
     All,
@@ -37,7 +37,7 @@ pub fn tidy<D: Disk>(
         let due =
             |header: &Header| name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto();
         let tidied = Header::read(disk, data, name).map_err(anyhow::Error::new).and_then(|header| {
-            // No fold can get from that state past the expired events.
+            // A fold from that state could not get past the expired events.
             let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
             if may_lack && header.last < forgotten.upto() {
                 Ok(state::remove(disk, data, name)?)

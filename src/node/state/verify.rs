@@ -13,12 +13,11 @@ use super::{expired_at, fold, load};
 /// The result of verifying a host's saved states.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Verified {
-    /// States whose files are sound.
+    /// The number of states whose files are intact.
     pub states: u64,
-    /// The sound states that were compared with a fold. The log before the others has expired
-    /// events.
+    /// How many of the intact states were compared with a fold. The others cannot be, because the
+    /// log before them has expired events.
     pub folded: u64,
-    /// What is wrong.
     pub problems: Vec<String>,
 }
 
@@ -33,7 +32,7 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
         let (header, saved) = match Reader::open(disk, data, name).and_then(|reader| load(reader, &[])) {
             Ok((header, _)) if commit < header.last => break,
             Ok(loaded) => loaded,
-            // A running host has tidied meanwhile.
+            // A running host has removed the file meanwhile, when it tidied its states.
             Err(SavedError::Disk(error)) if error.is_missing() => continue,
             Err(error) => {
                 verified.problems.push(format!("{:#}", anyhow::Error::new(error)));

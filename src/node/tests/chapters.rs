@@ -104,7 +104,7 @@ fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
     done
 }
 
-/// A host alone, whose log has sealed a chapter in 1970.
+/// A single host whose log has sealed a chapter in 1970.
 fn host_with_an_old_chapter() -> Host {
     let seal = seal_of_one_entry();
     let named = seal.hash();

@@ -50,7 +50,7 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
     let Outcome::Committed { .. } = cluster.submit(ONE, id(3), block("192.0.2.3")) else {
         panic!("one host is a majority")
     };
-    // Decided by the rebuilt model: the address is blocked already.
+    // The rebuilt model decides this command, and knows that the address is already blocked.
     let Outcome::Rejected(refusal) = cluster.submit(ONE, id(4), block_for("192.0.2.1", 1)) else {
         panic!("it is blocked")
     };

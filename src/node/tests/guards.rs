@@ -1,4 +1,4 @@
-//! Rights that the leader checks, hosts of two versions, and a log that is ahead of the clock.
+//! Permissions that the leader checks, hosts of two versions, and a log that is ahead of the clock.
 
 use log_format::event::{
     Credential, CredentialKind, HostEnrolled, HostRole, LEVEL, LevelRaised, OLDEST_LEVEL, SessionEnd,

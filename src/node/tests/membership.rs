@@ -1,4 +1,4 @@
-//! Hosts come and go.
+//! Hosts join and leave the cluster.
 
 use super::*;
 
@@ -64,7 +64,8 @@ fn a_refusal_waits_for_what_it_rests_on_also_behind_a_change_of_members() {
     };
     let (change, kind) = written(iteration(Input::Tick));
     assert_eq!(kind, EntryKind::ConfChange);
-    // Both change the settings of version 0; the log still writes the change of members.
+    // Both commands change version 0 of the settings, while the membership change is still being
+    // written.
     for ticket in [2, 3] {
         let changes = vec![log_format::event::SettingChange::BlockSeconds(vec![u64::from(ticket) * 60])];
         let body = CommandBody::ChangeSettings { expected_version: 0, changes };

@@ -1,4 +1,4 @@
-//! Settings that the leader itself takes back.
+//! Settings that the leader reverts by itself.
 
 use log_format::event::{Country, GeoPolicy, GeoProtection, SettingChange};
 

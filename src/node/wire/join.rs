@@ -11,15 +11,15 @@ use super::{bytes_of, proto};
 /// What a joining host says about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinDetails {
-    /// The name that people will see.
+    /// The host's name, as users will see it.
     pub name: String,
-    /// Where its peers reach it.
+    /// The address at which peers reach the host.
     pub address: SocketAddr,
-    /// More addresses of its own.
+    /// The host's other addresses.
     pub own_addresses: Vec<IpAddr>,
     /// The level of events that the host can read.
     pub level: Level,
-    /// Whether it asks to be a witness.
+    /// Whether the host asks to be a witness, which only votes.
     pub is_witness: bool,
 }
 
@@ -29,7 +29,7 @@ pub struct JoinAnswer {
     pub cluster: ClusterId,
     /// The host's id, which never changes.
     pub host: HostId,
-    /// The hosts of the cluster, this one too, with name and address.
+    /// The hosts of the cluster, including the new one, with name and address.
     pub members: Vec<(HostId, String, SocketAddr)>,
     /// The members before the first entry of the log.
     pub first_members: ConfState,

@@ -22,7 +22,7 @@ pub struct Ping {
     pub applied: LogIndex,
     /// The last entry that the host knows to be committed.
     pub commit: LogIndex,
-    /// Whether it lacks old chapters of the log, or has yet to check them.
+    /// Whether the host lacks old chapters of the log, or has yet to check them.
     pub lacks_chapters: bool,
     pub status: HostStatus,
 }
@@ -137,8 +137,8 @@ fn danger_message(danger: Danger) -> proto::Alert {
     proto::Alert { host: host.get(), kind: kind.name().to_owned(), trouble, remedy, ..proto::Alert::new() }
 }
 
-/// Another host's text reaches terminals and logs, so it is cut and has no control characters.
-/// `None`: this version does not know the kind.
+/// Decodes an alert; `None` if this version does not know its kind. Another host's text reaches
+/// terminals and logs, so it is truncated and cleared of control characters.
 fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();

@@ -1,4 +1,4 @@
-//! What hosts ask of each other to test a host's protection (`runtime/selftest.rs`).
+//! The messages with which hosts test each other's protection (`runtime/selftest.rs`).
 
 use std::net::SocketAddr;
 
@@ -16,14 +16,14 @@ pub const MAX_ASKED: usize = 32;
 /// The maximum number of systems in one report.
 pub const MAX_REPORTED: usize = 256;
 
-/// What one host asks of another.
+/// A request from one host to another during a self-test.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TestRequest {
-    /// Ask telephone systems with SIP OPTIONS, from the same port for the same token.
+    /// Send SIP OPTIONS to telephone systems. Requests with the same token come from the same port.
     Ask(Question),
     /// Test your own protection now.
     Start,
-    /// Say how far your test is, or how the last one ended.
+    /// Report the progress of your test, or the result of the last one.
     Show,
 }
 
@@ -32,7 +32,7 @@ pub enum TestRequest {
 pub struct Question {
     /// The token of the test, which its Call-IDs contain.
     pub token: [u8; 16],
-    /// Which of the test's rounds.
+    /// The number of the round within the test.
     pub round: u32,
     /// The systems, each with its number in this test.
     pub systems: Vec<(u32, SocketAddr)>,
@@ -41,13 +41,13 @@ pub struct Question {
 /// The result for one system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SystemAnswer {
-    /// The system's number.
+    /// The system's number in this test.
     pub number: u32,
-    /// Whether it answered in time.
+    /// Whether the system answered in time.
     pub has_answered: bool,
-    /// From where the tester asked, as the tester sees it.
+    /// The source address of the OPTIONS request, as the testing host sees it.
     pub source: Option<SocketAddr>,
-    /// Why the tester did not ask; empty if it did.
+    /// Why the testing host sent no request; empty if it sent one.
     pub refusal: String,
 }
 

@@ -1,4 +1,4 @@
-//! A command with several parts, as it travels to the leader.
+//! Encodes a command with several parts.
 
 use log_format::event::Actor;
 use projections::decide::{CommandBody, Part};
@@ -26,7 +26,7 @@ pub(super) fn command(together: &proto::Together) -> Result<CommandBody, WireErr
 
 fn part(message: &proto::Part) -> Result<Part, WireError> {
     let command = proto::Command::parse_from_bytes(message.get_command())?;
-    // Parts within parts would let a peer choose how deep this recursion goes.
+    // Nested parts are refused, since they would let a peer choose how deep this recursion goes.
     if command.has_together() {
         return Err(WireError::Field("part"));
     }

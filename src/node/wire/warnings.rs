@@ -8,12 +8,12 @@ use protobuf::Message;
 
 use super::{address, address_bytes, bytes_of, proto};
 
-/// A host drops this source until the log has judged.
+/// A source that a host blocks provisionally, until the log has decided on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Warning {
-    /// The address, and one port of it if only that is dropped.
+    /// The source address, with a port if only that port is blocked.
     pub source: (IpAddr, Option<u16>),
-    /// A block, or one of SIP ports alone.
+    /// A full block, or a soft block of the SIP ports only.
     pub sanction: Sanction,
     /// The duration in the sensor's verdict. Only whole seconds are encoded.
     pub lasts: Duration,
@@ -33,8 +33,8 @@ pub fn encode_warnings(warnings: &[Warning]) -> Vec<u8> {
     bytes_of(&message)
 }
 
-/// Reads [`encode_warnings`]. Invalid warnings are skipped, since the log will bring the block
-/// anyway.
+/// Decodes the result of [`encode_warnings`]. Invalid warnings are skipped, since the log will
+/// bring the block anyway.
 pub fn decode_warnings(bytes: &[u8]) -> Vec<Warning> {
     let message = proto::Warnings::parse_from_bytes(bytes).unwrap_or_default();
     let read = |item: &proto::Warning| {

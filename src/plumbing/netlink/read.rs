@@ -30,21 +30,21 @@ impl std::error::Error for Malformed {}
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Message<'a> {
     pub kind: u16,
-    /// The request that it answers.
+    /// The sequence number of the request that this message answers.
     pub sequence: u32,
     pub body: Body<'a>,
     /// Whether the list changed during the dump that this message belongs to.
     pub interrupted: bool,
 }
 
-/// What a message says.
+/// The contents of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Body<'a> {
-    /// Accepted.
+    /// The kernel accepted the request.
     Acknowledged,
-    /// Refused, with the error's number.
+    /// The kernel refused the request, with this errno.
     Refused(i32),
-    /// The listing is over.
+    /// The end of a dump.
     Done,
     /// An object: the fixed structure of its protocol, then its attributes.
     Payload(&'a [u8]),
@@ -66,7 +66,7 @@ impl<'a> Iterator for Messages<'a> {
     }
 }
 
-/// The first message of a datagram, and the rest of it.
+/// Splits a datagram into its first message and the rest.
 fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
     let length = native_u32(datagram).ok_or(Malformed)?;
     let length = usize::try_from(length).map_err(|_| Malformed)?;
@@ -88,7 +88,7 @@ fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
     Ok((Message { kind, sequence, body, interrupted }, rest))
 }
 
-/// Attributes one after the other. What is cut off is left out.
+/// An iterator over attributes. It ends at the first truncated one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Attributes<'a>(&'a [u8]);
 
@@ -110,7 +110,6 @@ impl<'a> Attributes<'a> {
         self.find(|(other, _)| *other == kind).map(|(_, value)| value)
     }
 
-    /// The attributes in these bytes.
     pub const fn of(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
@@ -120,24 +119,24 @@ impl<'a> Attributes<'a> {
         Self(self.value(kind).unwrap_or_default())
     }
 
-    /// A text without its closing zero.
+    /// The value of a string attribute, without its terminating NUL.
     pub fn text(self, kind: u16) -> Option<&'a str> {
         let value = self.value(kind)?;
         let text = value.split(|byte| *byte == 0).next()?;
         std::str::from_utf8(text).ok()
     }
 
-    /// A number of four bytes.
+    /// The value of a big-endian `u32` attribute.
     pub fn number(self, kind: u16) -> Option<u32> {
         Some(u32::from_be_bytes(*self.value(kind)?.first_chunk()?))
     }
 
-    /// A number of four bytes, in the machine's order.
+    /// The value of a `u32` attribute in native byte order.
     pub fn native(self, kind: u16) -> Option<u32> {
         native_u32(self.value(kind)?)
     }
 
-    /// A number of eight bytes.
+    /// The value of a big-endian `u64` attribute.
     pub fn long(self, kind: u16) -> Option<u64> {
         Some(u64::from_be_bytes(*self.value(kind)?.first_chunk()?))
     }
@@ -154,7 +153,8 @@ pub fn attribute(bytes: &[u8], kind: u16) -> Option<&[u8]> {
     Attributes(bytes).value(kind)
 }
 
-/// A text that may be missing or have any bytes, without its closing zero.
+/// Converts a string attribute without its terminating NUL. The attribute may be missing, and need
+/// not be UTF-8.
 pub fn read_string(bytes: Option<&[u8]>) -> String {
     String::from_utf8_lossy(bytes.unwrap_or_default()).trim_end_matches('\0').to_owned()
 }

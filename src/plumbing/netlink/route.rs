@@ -63,35 +63,34 @@ const FAMILY_BYTES: usize = 4;
 /// A network interface, as netlink lists it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
-    /// Its index; an interface that is made again has another one.
+    /// The interface index. An interface that is recreated gets a new one.
     pub number: u32,
-    /// Its name, with U+FFFD for bytes that are not UTF-8.
+    /// The interface's name, with U+FFFD for bytes that are not UTF-8.
     pub name: String,
     /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical NIC.
     pub kind: String,
-    /// The text that a program has attached to it.
+    /// The description that a program has attached to the interface.
     pub alias: String,
-    /// Its address, if it is one of Ethernet.
+    /// The MAC address, if this is an Ethernet interface.
     pub mac: Option<Mac>,
-    /// The bytes of its largest packet.
     pub mtu: u32,
-    /// Its device group, by which rules name many interfaces at once.
+    /// The device group, by which firewall rules match many interfaces at once.
     pub group: u32,
-    /// Whether it is switched on.
+    /// Whether the interface is administratively up.
     pub is_up: bool,
-    /// Whether its cable is in, or its other end is up.
+    /// Whether the cable is plugged in, or the other end is up.
     pub has_carrier: bool,
     /// The interface index of the bridge that this interface is a port of.
     pub master: Option<u32>,
-    /// The interface index of the interface that a VLAN lies on.
+    /// For a VLAN interface, the index of the underlying interface.
     pub parent: Option<u32>,
     /// The STP forward delay in hundredths of a second, if the interface is a bridge.
     pub forward_delay: Option<u32>,
-    /// Whether the interface is a bridge that keeps VLANs apart.
+    /// Whether the interface is a bridge with VLAN filtering.
     pub filters_vlans: bool,
     /// The namespace of a veth's other end, as [`namespace_number`] names it.
     pub peer_namespace: Option<u32>,
-    /// Its kind of hardware, as in `ARPHRD_ETHER`.
+    /// The hardware type, such as `ARPHRD_ETHER`.
     pub hardware: u16,
     /// Whether the kernel forwards packets that arrive through this interface.
     pub forwards: bool,
@@ -100,7 +99,6 @@ pub struct Link {
 /// An address with its prefix, or the destination of a route.
 #[derive(Debug, Clone, Copy)]
 pub struct Prefix {
-    /// The address and the length of its prefix.
     pub net: IpNet,
     /// The index of the interface; `None` for a route over several interfaces.
     pub link: Option<u32>,
@@ -143,7 +141,7 @@ pub fn addresses() -> io::Result<Vec<Prefix>> {
     query_kernel((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], own_address)
 }
 
-/// The addresses that are valid beyond their own link, each after the index of its interface.
+/// The addresses whose scope is wider than their own link, each with the index of its interface.
 pub fn addresses_beyond_links() -> io::Result<Vec<(u32, IpAddr)>> {
     query_kernel((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], |body| {
         let Prefix { net, link } = own_address(body)?;
@@ -195,7 +193,7 @@ pub fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
     })
 }
 
-/// The neighbours that were asked for, and have not answered.
+/// The neighbours that have not answered ARP or neighbour discovery.
 pub fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
     query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
         let address = parse_prefix(attribute(body.get(NEIGHBOUR_BYTES..)?, NDA_DST)?, 0)?.addr();

@@ -1,4 +1,4 @@
-//! Writes requests.
+//! Encodes netlink requests.
 
 use super::{ALIGNMENT, NLA_F_NESTED};
 
@@ -18,17 +18,17 @@ impl Writer {
         &self.bytes
     }
 
-    /// Forgets what was written and keeps the memory.
+    /// Clears the buffer and keeps its allocation.
     pub fn clear(&mut self) {
         self.bytes.clear();
     }
 
-    /// Adds bytes to the message or the attribute that has begun.
+    /// Appends bytes to the message or attribute that is being written.
     pub fn extend(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The nlmsghdr of a message.
+    /// Begins a message by writing its `nlmsghdr`. [`Self::end_message`] fills in the length.
     pub fn begin(&mut self, kind: u16, flags: u16, sequence: u32) -> Begun {
         let begun = Begun(self.bytes.len());
         self.bytes.extend_from_slice(&0_u32.to_ne_bytes());
@@ -39,13 +39,13 @@ impl Writer {
         begun
     }
 
-    /// Writes the length of a message.
+    /// Ends a message by filling in its length.
     pub fn end_message(&mut self, begun: Begun) {
         let length = u32::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u32::MAX);
         self.patch(begun, &length.to_ne_bytes());
     }
 
-    /// A text with its closing zero.
+    /// Writes a string attribute with its terminating NUL.
     pub fn text(&mut self, kind: u16, text: &str) {
         let begun = self.begin_attribute(kind);
         self.bytes.extend_from_slice(text.as_bytes());
@@ -53,19 +53,19 @@ impl Writer {
         self.end_attribute(begun);
     }
 
-    /// A plain value.
+    /// Writes an attribute with this value.
     pub fn attribute(&mut self, kind: u16, value: &[u8]) {
         let begun = self.begin_attribute(kind);
         self.bytes.extend_from_slice(value);
         self.end_attribute(begun);
     }
 
-    /// An attribute that holds attributes.
+    /// Begins an attribute that contains other attributes.
     pub fn begin_nest(&mut self, kind: u16) -> Begun {
         self.begin_attribute(kind | NLA_F_NESTED)
     }
 
-    /// An attribute whose value follows.
+    /// Begins an attribute. The caller appends the value and calls [`Self::end_attribute`].
     pub fn begin_attribute(&mut self, kind: u16) -> Begun {
         let begun = Begun(self.bytes.len());
         self.bytes.extend_from_slice(&0_u16.to_ne_bytes());
@@ -73,7 +73,7 @@ impl Writer {
         begun
     }
 
-    /// Writes the length of an attribute, and its padding.
+    /// Ends an attribute by filling in its length and adding padding.
     pub fn end_attribute(&mut self, begun: Begun) {
         let length = u16::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u16::MAX);
         self.patch(begun, &length.to_ne_bytes());
@@ -88,14 +88,14 @@ impl Writer {
     }
 }
 
-/// One attribute, as a part of a request's body.
+/// Encodes one attribute, for use in a request's body.
 pub fn new_attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.attribute(kind, value);
     writer.bytes
 }
 
-/// One text attribute, as a part of a request's body.
+/// Encodes one string attribute, for use in a request's body.
 pub fn text_attribute(kind: u16, text: &str) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.text(kind, text);

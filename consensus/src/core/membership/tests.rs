@@ -119,7 +119,7 @@ fn a_removed_leader_hands_over_to_a_responding_voter() {
     let (end, leader, steps) = run(&desired(&[2, 3], &[]), start, 1, &[2]);
     assert_eq!(leader, host(3));
     assert_eq!(steps[0], Step::Transfer { to: host(3) });
-    // The host that does not respond loses its vote while the other two can still decide it.
+    // The silent host loses its vote while the other two can still commit that change.
     assert_eq!(steps[1..], [Change::Demote(host(2)), Change::Remove(host(1))].map(Step::Change));
     assert_eq!(end, members(&[3], &[2]));
 }
@@ -153,7 +153,7 @@ fn a_leader_without_a_vote_hands_over_to_a_voter() {
     let (end, leader, steps) = run(&wanted, members(&[1, 3], &[5, 7]), 5, &[]);
     assert_eq!(steps, [Step::Transfer { to: host(1) }, Step::Change(Change::Promote(host(5)))]);
     assert_eq!((end, leader), (members(&[1, 3, 5], &[7]), host(1)));
-    // This holds also if it must go: a leader does not remove itself.
+    // The same is true if the leader is to be removed: a leader does not remove itself.
     let (end, _, steps) = run(&desired(&[1, 3, 4], &[]), members(&[1, 3, 4], &[5]), 5, &[1]);
     assert_eq!(steps, [Step::Transfer { to: host(3) }, Step::Change(Change::Remove(host(5)))]);
     assert_eq!(end, members(&[1, 3, 4], &[]));
@@ -176,8 +176,8 @@ fn a_needed_vote_is_not_taken_away() {
     let active = hosts(&[1, 3, 4]);
     assert_eq!(step(&active, &[1], &[4]), Some(Step::Change(Change::Promote(host(4)))));
     assert_eq!(step(&active, &[1], &[]), Some(Step::Change(Change::Demote(host(2)))));
-    // The host that must go is silent too. Whatever replaces it, votes of two silent hosts would be
-    // needed.
+    // The host that is to be removed is silent too. Whichever host replaces it, a majority would
+    // need the votes of two silent hosts.
     let active = hosts(&[3, 4]);
     assert_eq!(step(&active, &[], &[4]), Some(Step::Wait));
     assert_eq!(step(&active, &[], &[]), Some(Step::Wait));

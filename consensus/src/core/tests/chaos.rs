@@ -34,7 +34,7 @@ struct Chaos {
     hosts: Vec<HostId>,
     /// The longest committed prefix that any host has read.
     agreed: Vec<LogEntry>,
-    /// How far each host was compared with it.
+    /// How many entries of each host have been compared with `agreed`.
     compared: BTreeMap<HostId, usize>,
     seed: u64,
     written: u32,
@@ -71,7 +71,8 @@ impl Chaos {
         self.check(id);
     }
 
-    /// Transfers, truncated logs, and fetches that succeed or fail.
+    /// Makes one of the rarer things happen: a leadership transfer, a truncation of the log, or a
+    /// fetch that succeeds or fails.
     fn odd_requests(&mut self, id: HostId) {
         match self.random.next() % 5 {
             4 => self.cluster.input(id, Input::Unreachable { host: self.hosts[0] }),
@@ -87,7 +88,7 @@ impl Chaos {
         }
     }
 
-    /// Truncates the log of a host at a random place.
+    /// Truncates the log of a host at a random index.
     fn retire(&mut self, id: HostId) {
         let (first, commit) = self.cluster.held(id);
         let base = first + self.random.next() % (commit - first + 1);
@@ -145,7 +146,7 @@ impl Chaos {
         }
     }
 
-    /// The entries of one host and the agreed ones are prefixes of each other.
+    /// Asserts that the host's entries are a prefix of the agreed ones, or the other way round.
     fn check(&mut self, id: HostId) {
         let host = &self.cluster.hosts[&id];
         let common = host.read.len().min(self.agreed.len());

@@ -37,7 +37,7 @@ pub(super) struct Host {
     hard_state: HardState,
     /// Requests of the writer that are not written yet.
     pub(super) requests: VecDeque<PersistRequest>,
-    /// Whether the writer works.
+    /// False while the writer is stalled.
     pub(super) writes: bool,
     /// All effects except messages and requests.
     pub(super) told: Vec<Effect>,
@@ -69,7 +69,7 @@ pub(super) struct Cluster {
     pub(super) cut: BTreeSet<HostId>,
     /// Number of delivered messages of each kind.
     pub(super) delivered: BTreeMap<i32, usize>,
-    /// A log of all hosts, if requested.
+    /// A trace of all hosts, if the test has asked for one.
     pub(super) trace: Option<String>,
     pub(super) configure: fn(&mut CoreConfig),
     /// Every committed entry with data, as in chapters.
@@ -212,7 +212,8 @@ impl Cluster {
                     host.read = self.archive.range(..=at.index).map(|(_, entry)| entry.clone()).collect();
                 }
                 Effect::MembersChanged { index, ref conf_state } => {
-                    // The same on every host, except for a learner that its snapshot does not list.
+                    // The members are the same on every host, except on a learner that its snapshot
+                    // does not list.
                     let known = self.members.entry(index).or_insert_with(|| conf_state.clone());
                     assert_eq!(known.voters, conf_state.voters);
                     host.told.push(effect);
@@ -304,7 +305,7 @@ impl Cluster {
         panic!("the cluster does not settle");
     }
 
-    /// One tick on all hosts, with all its consequences.
+    /// Ticks all hosts once, and processes everything that follows from it.
     pub(super) fn tick(&mut self) {
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.input(id, Input::Tick);

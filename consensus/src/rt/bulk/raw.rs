@@ -14,11 +14,11 @@ use super::ANSWER_TIME;
 use crate::rt::frame::{self, Extra};
 use crate::rt::proto::peer;
 
-/// Serves a stream to its end.
+/// A future that serves a stream until the stream ends.
 pub type Serving = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Bytes to and from a member or a paired cluster, under mutual TLS. Writes need a flush, and
-/// nothing has a time limit. Its descriptor is the TCP socket's.
+/// A byte stream to a member or a paired cluster, under mutual TLS. Writes need a flush, and there
+/// are no timeouts. Its file descriptor is that of the TCP socket.
 pub struct RawStream(pub(super) TlsStream<TcpStream>);
 
 impl RawStream {

@@ -102,7 +102,7 @@ pub(super) enum Ended {
 }
 
 impl Ended {
-    /// Whether a host shows a wrong or outdated identity, which is always worth a warning.
+    /// Whether the peer presented a wrong or outdated identity, which is always worth a warning.
     fn is_suspicious(&self) -> bool {
         matches!(
             self,
@@ -132,7 +132,8 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
     accept_host(shared, start, source, slot, left).await;
 }
 
-/// Serves the connection of a host, or of one that wants to join. It must greet within `left`.
+/// Serves the connection of a member, or of a host that wants to join. The client must send its
+/// greeting within `left`.
 async fn accept_host(
     shared: Arc<Shared>,
     start: StartHandshake<TcpStream>,
@@ -196,8 +197,8 @@ async fn accept_host(
     }
 }
 
-/// Serves a member's incoming connection, unless it comes from a twin or only checks its own
-/// membership.
+/// Serves a member's incoming connection, unless it comes from a twin (a copy of that host) or the
+/// member only checks that it still belongs to the cluster.
 async fn admit(
     shared: &Arc<Shared>,
     mut stream: tokio_rustls::server::TlsStream<TcpStream>,
@@ -207,12 +208,13 @@ async fn admit(
     let host = hello.identity.host;
     if let Some(sign) = twins::sign(shared, host, hello.instance).await {
         shared.deliver(host, PeerInput::TwinRefused { source }).await;
-        turn_away(&mut stream, frame::encode_twin(sign)).await;
+        reject_and_close(&mut stream, frame::encode_twin(sign)).await;
         return log(&Ended::Twin { host }, Some(host));
     }
     if host < shared.identity.host {
-        // The member may have a new address, which it cannot report until it is dialled. On one
-        // machine, the source of a connection says nothing about its listener.
+        // The source is recorded, because the member may have a new address, which it cannot report
+        // until it is dialled. Within one machine, the source of a connection says nothing about
+        // where the member listens.
         let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
         if let Some(known) = known && super::is_routable(source.to_canonical()) {
             shared.services.paths.note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
@@ -277,14 +279,14 @@ pub(super) async fn ask(shared: &Arc<Shared>, host: HostId, address: SocketAddr)
     let Some(Opened { mut stream, .. }) = open(shared, host, TcpStream::connect(address)).await else {
         return;
     };
-    // The other host closes the connection, after an objection if it has one.
+    // The other host closes the connection. If it rejects this host, it first sends the reason.
     let objection = before_stop(shared, async { Ok(frame::read(&mut stream, MAX_HELLO).await?) });
     if let Ok(Frame::Twin(sign)) = objection.await {
         shared.deliver(host, PeerInput::Twin(sign)).await;
     }
 }
 
-/// Opens a connection to `host` up to the greetings.
+/// Opens a connection to `host` and exchanges the greetings.
 pub(super) async fn open(
     shared: &Arc<Shared>,
     host: HostId,
@@ -327,7 +329,7 @@ async fn before_stop<T>(
     }
 }
 
-/// The member in the certificate, whose signature the handshake has checked.
+/// Returns the member that the certificate names. The handshake has already checked the signature.
 fn named(shared: &Shared, chain: Option<&[CertificateDer<'_>]>) -> Result<HostId, Ended> {
     let certificate = chain.and_then(<[_]>::first);
     let certificate = certificate.ok_or(Ended::Identity(IdentityError::Unreadable))?;
@@ -364,14 +366,14 @@ async fn greet(
     };
     check(shared, &theirs, host)?;
     if shared.has_other_incarnation(host, theirs.identity.incarnation) {
-        turn_away(stream, frame::encode_incarnation_mismatch()).await;
+        reject_and_close(stream, frame::encode_incarnation_mismatch()).await;
         return Err(Ended::IncarnationMismatch { host });
     }
     Ok(theirs)
 }
 
 /// Sends a host the reason why it is rejected, and closes the connection.
-async fn turn_away(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), reason: Option<Bytes>) {
+async fn reject_and_close(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), reason: Option<Bytes>) {
     let bytes = reason.unwrap_or_default();
     let say = async {
         stream.write_all(&bytes).await?;
@@ -510,8 +512,8 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
     }
 }
 
-/// Returns when the transport stops, the peer is no longer a member, or the log has another
-/// incarnation of it than it showed.
+/// Returns when the transport stops, the peer is no longer a member, or the log has an incarnation
+/// of the peer that differs from `shown`.
 async fn until_unwanted(shared: &Shared, host: HostId, shown: Option<Incarnation>) -> Ended {
     let mut peers = shared.peers.clone();
     let is_another = |peers: &Peers| shown.is_some_and(|shown| is_another(peers, host, shown));

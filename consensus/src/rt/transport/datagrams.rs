@@ -32,7 +32,7 @@ const EXPORTER: &[u8] = b"EXPORTER-palisade-datagrams";
 
 /// Receives datagrams of other members.
 pub trait TakeDatagrams: Send + Sync + 'static {
-    /// Must not block, since the next datagram waits.
+    /// Handles one datagram. Must not block, since the next datagram waits.
     fn take(&self, from: HostId, payload: &[u8]);
 }
 
@@ -70,7 +70,8 @@ impl DatagramKeys {
         Some([&sender.get().to_le_bytes(), &number.to_le_bytes(), sealed.as_slice()].concat())
     }
 
-    /// The payload, if the other end sealed it and its number is higher than all before.
+    /// Decrypts a datagram; `None` unless the other end encrypted it and its number is higher than
+    /// all before.
     fn open<'a>(&self, number: u64, sealed: &'a mut [u8]) -> Option<&'a [u8]> {
         if number <= self.opened.load(Ordering::Relaxed) {
             return None;
@@ -119,9 +120,9 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
             received = socket.recv(&mut buffer) => received,
         };
         match received {
-            Ok(length) => drop(hand_over(&shared, buffer.get_mut(..length).unwrap_or_default(), &*taker)),
+            Ok(length) => drop(decrypt_and_deliver(&shared, buffer.get_mut(..length).unwrap_or_default(), &*taker)),
             Err(error) => {
-                // An ICMP error about an earlier datagram: no service listens on that port.
+                // This is an ICMP error about an earlier datagram: no service listens on that port.
                 tracing::debug!(%error, "receive a datagram");
                 sleep(ACCEPT_PAUSE).await;
             }
@@ -129,7 +130,7 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
     }
 }
 
-fn hand_over(shared: &Shared, datagram: &mut [u8], taker: &dyn TakeDatagrams) -> Option<()> {
+fn decrypt_and_deliver(shared: &Shared, datagram: &mut [u8], taker: &dyn TakeDatagrams) -> Option<()> {
     let (sender, rest) = datagram.split_first_chunk_mut::<8>()?;
     let (number, sealed) = rest.split_first_chunk_mut::<8>()?;
     let sender = HostId::new(u64::from_le_bytes(*sender));

@@ -19,9 +19,10 @@ use crate::core::SplitMix64;
 const MIN_PAUSE: Duration = Duration::from_millis(50);
 /// The longest pause, and so the longest time until a returning host is connected.
 const MAX_PAUSE: Duration = Duration::from_secs(2);
-/// How long an address is tried before the next one is tried beside it (RFC 8305, section 5).
+/// How long an address is tried before the next one is tried in parallel (RFC 8305, section 5).
 const HEAD_START: Duration = Duration::from_millis(250);
-/// The shortest time at a further address, and the pause between tries of the configured one.
+/// The shortest time for which a further (fallback) address is used, and the pause between attempts
+/// to return to the configured one.
 const MIN_DETOUR: Duration = Duration::from_secs(2);
 /// The time at a further address doubles up to this limit while connections to the configured
 /// address stay short-lived. Each return to a network that flaps, or loses only large frames,
@@ -75,7 +76,7 @@ struct Dialler<'a> {
     peer: HostId,
     /// The index of the address that the next attempt begins with; 0 is the configured one.
     first: usize,
-    /// How long to stay at a further address.
+    /// How long to use a further address before the configured one is tried again.
     detour: Duration,
 }
 

@@ -13,13 +13,13 @@ use super::{Delivery, PeerMessage};
 
 /// Limit for raft messages to one peer: the whole window that raft allows, 256 appends of 256 KiB.
 const MAX_RAFT_BYTES: usize = 64 << 20;
-/// A separate limit for small messages, which hardly count in bytes.
+/// Limit for the number of raft messages, since small ones hardly count against the byte limit.
 const MAX_RAFT_MESSAGES: usize = 4_096;
 /// Limit for pings, commands and their outcomes to one peer. The sender of a lost message retries.
 const MAX_OTHER_BYTES: usize = 8 << 20;
-/// A separate limit for small messages.
+/// Limit for the number of other messages, since small ones hardly count against the byte limit.
 const MAX_OTHER_MESSAGES: usize = 1_024;
-/// Memory for a message besides its bytes.
+/// The bytes of memory that a message uses in addition to its contents.
 const OVERHEAD: usize = 96;
 
 /// The process at the other end of a connection.
@@ -33,7 +33,7 @@ pub(super) struct Remote {
 
 pub(super) struct Link {
     pub(super) remote: Remote,
-    /// Frames received.
+    /// The number of frames received.
     pub(super) heard: AtomicU64,
     datagram_keys: Option<DatagramKeys>,
     queues: Mutex<Queues>,
@@ -151,8 +151,8 @@ impl Queue {
         Delivery::Queued
     }
 
-    /// Moves messages up to `max_bytes`, but at least one if there is room for any. Returns the
-    /// remaining bytes.
+    /// Moves messages into `taken` until they use up `max_bytes`, which the last one may exceed.
+    /// Returns how much of `max_bytes` is left.
     fn take_into(&mut self, taken: &mut Vec<PeerMessage>, max_bytes: usize) -> usize {
         let mut left = max_bytes;
         while left > 0

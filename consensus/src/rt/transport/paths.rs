@@ -1,7 +1,8 @@
-//! Further addresses of the hosts, which are used while a configured address does not work.
+//! Further addresses of the hosts: fallbacks that are used while a configured address does not
+//! work.
 //!
 //! Each host announces to its peers where else it listens. An address is only a hint: the
-//! certificate decides who is there.
+//! certificate decides which host has answered.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,12 +28,13 @@ const BACKLOG: u32 = 128;
 /// The further addresses of each host.
 pub type AlternateAddresses = BTreeMap<HostId, Vec<SocketAddr>>;
 
-/// What a transport and its owner know of further addresses. A host that offers none uses none.
+/// The further addresses of all hosts, shared between a transport and its owner. A host that has no
+/// further address itself uses none of its peers'.
 #[derive(Default)]
 pub struct Paths {
-    /// Where this host should listen.
+    /// The further addresses at which this host should listen.
     pub(super) offered: watch::Sender<Vec<SocketAddr>>,
-    /// The further addresses at which this host does listen.
+    /// The further addresses at which this host actually listens.
     pub(super) listening: watch::Sender<Vec<SocketAddr>>,
     others: Mutex<Others>,
 }
@@ -40,7 +42,7 @@ pub struct Paths {
 #[derive(Default)]
 struct Others {
     further: AlternateAddresses,
-    /// The far end of each connection that does not use the configured addresses.
+    /// The remote address of each connection that does not use the configured addresses.
     detours: BTreeMap<HostId, IpAddr>,
     /// The addresses in the start-up configuration, which may be newer than those in the log.
     named: BTreeMap<HostId, SocketAddr>,
@@ -49,15 +51,15 @@ struct Others {
 }
 
 impl Others {
-    /// Where a host may have moved to.
+    /// The addresses to which a host may have moved.
     fn guesses(&self, host: HostId) -> impl Iterator<Item = SocketAddr> {
         self.named.get(&host).copied().into_iter().chain(self.seen.get(&host).copied())
     }
 }
 
 impl Paths {
-    /// Listens at the first [`MAX_FURTHER`] of these, besides the configured address. One that
-    /// cannot be bound is tried again at the next call.
+    /// Listens at the first [`MAX_FURTHER`] of these addresses, besides the configured one. An
+    /// address that cannot be bound is tried again at the next call.
     pub fn offer(&self, mut addresses: Vec<SocketAddr>) {
         addresses.truncate(MAX_FURTHER);
         self.offered.send_replace(addresses);
@@ -74,7 +76,7 @@ impl Paths {
         }
     }
 
-    /// Notes the addresses in the start-up configuration.
+    /// Records the hosts' addresses from the start-up configuration.
     pub fn set_named(&self, named: BTreeMap<HostId, SocketAddr>) {
         self.lock().named = named;
     }
@@ -87,7 +89,7 @@ impl Paths {
         self.lock().seen.insert(host, from);
     }
 
-    /// Where a host may have moved to, from the address at which it is known.
+    /// The addresses other than `known` to which a host may have moved.
     pub(super) fn guesses(&self, host: HostId, known: SocketAddr) -> BTreeSet<SocketAddr> {
         self.lock().guesses(host).filter(|address| *address != known).collect()
     }
@@ -97,7 +99,8 @@ impl Paths {
         self.lock().further.clone()
     }
 
-    /// The address for another connection to `host`: the same that raft's connection uses.
+    /// The address for an additional connection to `host`, which is the one that raft's connection
+    /// uses.
     pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
         let others = self.lock();
         let mut addresses =
@@ -124,7 +127,8 @@ impl Paths {
         self.listening.borrow().iter().any(|other_address| other_address.ip() == address.to_canonical())
     }
 
-    /// The further addresses that can only lead to `host`, in the families that this host has.
+    /// The further addresses of `host` that no other host has, in the address families (IPv4, IPv6)
+    /// of this host's own further addresses.
     pub(super) fn usable(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
         let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else { return Vec::new() };
         let own_addresses = self.listening.borrow().clone();
@@ -185,7 +189,7 @@ impl Listeners {
         }
     }
 
-    /// The next connection at any of them.
+    /// Accepts the next connection at any of the listeners.
     pub(super) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         poll_fn(|context| {
             let mut polled = self.0.values().map(|listener| listener.poll_accept(context));

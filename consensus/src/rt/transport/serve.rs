@@ -49,7 +49,7 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
         }
         let source = Arc::clone(source);
         let answer = tokio::task::spawn_blocking(move || bulk::answer(&*source, host, request));
-        // The panic hook has reported the panic of the source.
+        // An error means that the source has panicked, which the panic hook has reported.
         let Ok(answer) = answer.await else { return Ended::Channel };
         if let Err(ended) = write(&mut stream, &answer).await {
             return ended;
@@ -116,7 +116,7 @@ pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 
 /// Informs a removed host that it was removed, whatever its first message is.
 pub(super) async fn notify_removed(stream: &mut TlsStream<TcpStream>) -> Result<(), Ended> {
-    // Reads its message, so that closing does not discard the answer.
+    // The host's message is read first, so that closing does not discard the answer.
     drop(frame::read(stream, join::MAX_REQUEST).await?);
     let bytes = frame::encode_removed().ok_or(Ended::Channel)?;
     stream.write_all(&bytes).await.map_err(Ended::Write)?;

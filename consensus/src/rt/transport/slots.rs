@@ -7,14 +7,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Connections from addresses of members, far more than a cluster opens at once.
+/// The limit for connections from members' addresses, far more than a cluster opens at once.
 const MAX_MEMBERS: usize = 64;
-/// Connections from all other addresses.
+/// The limit for connections from all other addresses.
 const MAX_NON_MEMBERS: usize = 64;
-/// Connections of one source, enough for several joining hosts behind one address, and an eighth of
-/// all.
+/// The limit for connections from one source. It is enough for several joining hosts behind one
+/// address, and is an eighth of [`MAX_NON_MEMBERS`].
 const MAX_OF_SOURCE: usize = 8;
-/// An IPv6 customer has a whole /64, so it counts as one source.
+/// The prefix length of one IPv6 source. A subscriber usually has a whole /64.
 const SOURCE_BITS: u32 = 64;
 
 /// Whether a connection comes from a member's address.

@@ -99,7 +99,7 @@ async fn a_removed_host_is_disconnected_and_stays_out() {
     one.has_no_input();
 }
 
-/// Knows the hosts up to this id.
+/// A handler that knows the hosts up to this id, and assumes that higher ones have just joined.
 struct Newer(HostId);
 
 impl JoinHandler for Newer {
@@ -134,7 +134,7 @@ async fn a_new_host_is_accepted_before_its_membership_is_known() {
     assert_eq!(one.inbox.try_recv().ok(), None, "the connection stays");
 }
 
-/// Knows only which hosts were removed.
+/// A handler that knows only which hosts were removed.
 struct Gone(HostId);
 
 impl JoinHandler for Gone {
@@ -220,7 +220,7 @@ async fn a_host_with_an_old_incarnation_is_disconnected() {
 async fn certificates_of_another_authority_are_refused() {
     let authority = Authority::new();
     let one = Node::start(1, [(2, nowhere())], authority.tls(1));
-    // The host trusts the right authority and shows a certificate of the wrong one.
+    // The host trusts the right CA and presents a certificate from the wrong one.
     let mut tls = Authority::new().tls(2);
     tls.ca_pem = authority.ca_pem();
     refused(&tls, 2, hello(2), one).await;
@@ -510,7 +510,7 @@ fn at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
     peers.into_iter().map(|(host, address)| (host, Peer { address, incarnation: None })).collect()
 }
 
-/// Hosts 1 and 2, connected.
+/// Starts hosts 1 and 2 and connects them.
 async fn pair(authority: &Authority) -> (Node, Node) {
     let mut one = Node::start(1, [(2, nowhere())], authority.tls(1));
     let mut two = Node::start_at(2, [(host(1), one.transport.address())], authority.tls(2));
@@ -519,7 +519,7 @@ async fn pair(authority: &Authority) -> (Node, Node) {
     (one, two)
 }
 
-/// A plain connection of a host with these certificates.
+/// Opens a bare TLS connection as a host with these certificates.
 async fn dial(tls: &PeerTls, id: u64, to: &Node) -> std::io::Result<TlsStream<TcpStream>> {
     let setup = TlsSetup::new(tls, CLUSTER, host(id)).unwrap();
     connect(setup.client, to).await
@@ -531,7 +531,7 @@ async fn connect(config: Arc<rustls::ClientConfig>, to: &Node) -> std::io::Resul
     TlsConnector::from(config).connect(name, stream).await
 }
 
-/// A plain connection after the greetings.
+/// Opens a bare TLS connection and exchanges the greetings.
 async fn greeted(authority: &Authority, id: u64, to: &mut Node) -> TlsStream<TcpStream> {
     let mut stream = dial(&authority.tls(id), id, to).await.unwrap();
     greet(&mut stream, hello(id)).await;
@@ -552,7 +552,7 @@ async fn refused(tls: &PeerTls, id: u64, greeting: Hello, node: Node) {
     refused_with(setup.client, greeting, node).await;
 }
 
-/// The connection is closed without any message.
+/// Asserts that the connection is closed without any message.
 async fn refused_with(config: Arc<rustls::ClientConfig>, greeting: Hello, node: Node) {
     if let Ok(mut stream) = connect(config, &node).await {
         greet(&mut stream, greeting).await;

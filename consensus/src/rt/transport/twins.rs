@@ -9,7 +9,8 @@ use log_format::ids::HostId;
 use super::link::Link;
 use super::{Instance, Shared, TwinSign};
 
-/// A live peer sends a frame every second, so at least one in this time.
+/// How long a connection is watched. A live peer sends a frame every second, so at least one
+/// arrives in this time.
 const WATCH_TIME: Duration = Duration::from_millis(1_500);
 /// How many times within [`WATCH_TIME`] to check whether the connection has ended.
 const POLLS: u32 = 30;
@@ -17,8 +18,8 @@ const POLLS: u32 = 30;
 /// change its path meanwhile.
 const MAX_WATCHED: usize = 3;
 
-/// The evidence that the process that greets as `host` is a copy, if there is any. None of its
-/// messages is read before this returns.
+/// Returns evidence that the process that greets as `host` is a copy, if there is any. None of that
+/// process's messages is read before this returns.
 pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Option<TwinSign> {
     let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
     if let (Some(known), Some(moved_to)) = (known, shown.moved_to)

@@ -8,8 +8,8 @@ use raft::eraftpb::Message;
 
 use crate::core::PersistRequest;
 
-/// Size of a batch: a good part of what a disk writes in a second, and half of the largest possible
-/// batch.
+/// The target size of a batch: a good part of what a disk writes in a second, and half of the
+/// largest possible batch.
 const GATHER_BYTES: usize = 8 << 20;
 /// Size of an entry in a batch besides its data, rounded up.
 const ENTRY_OVERHEAD: usize = 64;
@@ -40,7 +40,7 @@ pub enum WriterError {
     },
 }
 
-/// Several requests combined.
+/// Several requests that are written together.
 #[derive(Debug, Default)]
 pub struct Gathered {
     number: u64,
@@ -55,8 +55,8 @@ pub struct Gathered {
 }
 
 impl Gathered {
-    /// Whether this request may join the others. A reset starts a batch of its own, so that requests
-    /// acknowledged before it are also written before it.
+    /// Whether this request may be added to the batch. A reset starts a batch of its own, so that
+    /// requests acknowledged before it are also written before it.
     pub fn takes(&self, request: &PersistRequest) -> bool {
         self.number == 0 || request.reset.is_none()
     }
@@ -77,7 +77,8 @@ impl Gathered {
         self.then.extend(then);
     }
 
-    /// Entries of a newer leader replace those that were not written yet.
+    /// Drops the unwritten entries from this index on, because those of a newer leader replace
+    /// them.
     fn cut(&mut self, from: LogIndex) {
         #[cfg(bug = "overridden_entries_kept")]
         if log_format::planted::is_on("overridden_entries_kept") {

@@ -13,8 +13,9 @@ use crate::core::PersistRequest;
 pub struct HeldCommit(Option<(PersistRequest, Duration)>);
 
 impl HeldCommit {
-    /// Takes the next request, and returns it unless it can wait. It replaces a held request: its number is
-    /// higher, and it gets that request's hard state if it has no newer one.
+    /// Returns the request if it must be written now, and otherwise holds it back. The request
+    /// replaces one that is already held: its number is higher, and it inherits that request's hard
+    /// state if it has no newer one.
     pub fn pass(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
         request.hard_state = request.hard_state.or(self.0.take().and_then(|(held, _)| held.hard_state));

@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use log_format::disk::Disk;
 use log_format::wal::{SpareMaker, SpareProgress};
 
-/// Factor by which the thread rests longer than it works while a spare file is ready. The log keeps
-/// nine tenths of the disk's capacity, and a file is still prepared faster than a log with one
-/// producer fills one.
+/// While a spare file is ready, the thread rests this many times as long as it works. That leaves
+/// the log nine tenths of the disk's throughput, and a file is still prepared faster than a log
+/// with one producer fills one.
 const REST: u32 = 9;
 
 /// Pause after an error. A disk rarely recovers or gets free space sooner.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
 
-/// The writer's handle. Dropping it ends the thread after its current piece of work.
+/// The writer's handle of the thread. Dropping it ends the thread after its current step.
 pub(super) struct Spares {
     wanted: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -63,10 +63,10 @@ fn run<D: Disk>(maker: &SpareMaker<D>, requests: &Receiver<()>) {
             let started = Instant::now();
             rest = match maker.step() {
                 Ok(SpareProgress::Ready) => break,
-                // While no file is ready, the log keeps half of the disk's capacity.
+                // While no file is ready, the thread leaves the log half of the disk's throughput.
                 Ok(SpareProgress::Working) => started.elapsed() * if maker.has_ready() { REST } else { 1 },
                 Err(error) => {
-                    // This is not fatal. Only a batch that finds no space is.
+                    // This error is not fatal. The process ends only if a batch finds no space.
                     tracing::warn!(%error, "cannot prepare a spare log file");
                     TRY_AGAIN
                 }

@@ -14,7 +14,7 @@ use super::*;
 use crate::core::PersistRequest;
 
 const DATA: &str = "/data";
-/// Opening a log syncs it once.
+/// The number of syncs that opening a log causes.
 const OPENING: u64 = 1;
 /// Much longer than any test takes.
 const DEADLINE: Duration = Duration::from_secs(30);

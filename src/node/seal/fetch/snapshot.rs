@@ -1,6 +1,6 @@
-//! Fetches what a snapshot stands for, in steps: the newest saved state, the seals of the chapters
-//! before it, and the chapters from there on. The files of the older chapters follow in the
-//! background.
+//! Fetches the data that a snapshot refers to, in steps: the newest saved state, the seals of the
+//! chapters before it, and the chapters from there on. The files of the older chapters follow in
+//! the background.
 
 use anyhow::ensure;
 use log_format::chapter::{self, ChapterReader, Split};
@@ -16,10 +16,10 @@ use super::{RepairSource, states};
 use crate::Input;
 use crate::seal::repair::first_needed;
 
-/// A snapshot whose chapters are to be fetched.
+/// A request to fetch the chapters of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchOrder {
-    /// The leader that sent it.
+    /// The leader that sent the snapshot.
     pub from: HostId,
     /// The last entry that the snapshot covers.
     pub at: LogPosition,

@@ -11,7 +11,8 @@ use super::{RepairSource, STATES};
 use crate::seal::repair::RepairSources;
 use crate::state::load;
 
-/// The largest file: twice a state with a million blocks and a full attack log.
+/// The maximum size of a state's file: twice that of a state with a million blocks and a full
+/// attack log.
 const MAX_FILE_BYTES: u64 = 4 << 30;
 
 /// The voters at the end of the newest chapter.
@@ -26,7 +27,7 @@ pub(super) fn offered(repair_source: &mut dyn RepairSource) -> Vec<Name> {
     String::from_utf8_lossy(&text).lines().filter_map(Name::parse).collect()
 }
 
-/// Fetches a state, and keeps it if it can be read and fits.
+/// Fetches a saved state, and keeps it if it can be read and `fits` accepts it.
 pub(crate) fn state<D: Disk>(
     history: &History<D>,
     repair_source: &mut dyn RepairSource,
@@ -74,7 +75,8 @@ pub(crate) fn state_of_a_voter<D: Disk>(
     })
 }
 
-/// Fetches the older states that this host lacks. Without them it only shows less of the past.
+/// Fetches the older states that this host lacks. They are optional: without them the host only
+/// shows less history.
 pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
     let (disk, data) = history.place();
     let local_states = state::list(disk, data).unwrap_or_default();

@@ -23,10 +23,10 @@ use crate::seal::fetch::file_part;
 
 const HOST: HostId = HostId::new(1);
 const CLUSTER: ClusterId = ClusterId::new([7; 16]);
-/// Entries of each of the three chapters.
+/// The number of entries in each of the three chapters.
 const ENTRIES: u64 = 4;
 
-/// Other hosts, as the folders of their data.
+/// Other hosts, represented by their data directories.
 struct Others(Vec<PathBuf>);
 
 struct Folder(PathBuf);
@@ -202,7 +202,7 @@ impl Host {
         repair((&StdDisk, &self.data), &self.wal.reader(), ChapterNumber::default(), repair_sources)
     }
 
-    /// Every chapter is sound and can be read.
+    /// Asserts that every chapter is intact and can be read.
     fn check(&self) {
         let seals = chapter::seals(&StdDisk, &self.data).unwrap();
         assert_eq!(seals.len(), 3);

@@ -40,7 +40,7 @@ impl BulkSource for Source {
         Ok(Bytes::from([&request[..], b" of ", from.to_string().as_bytes()].concat()))
     }
 
-    /// Host 1 gets its id, then its own bytes back.
+    /// Sends host 1 its id, and then echoes its bytes.
     fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
         Box::pin(async move {
             if from != host(1) {

@@ -190,7 +190,8 @@ async fn a_recently_expired_certificate_can_only_be_renewed() {
     let Certified::Issued { certificate_pem: cert_pem, ca_pem, .. } = renewed else { panic!() };
     let tls = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
     assert!(reaches(&tls, one).await);
-    // Refused: after 30 days, for a host that is no member, and from another authority.
+    // A renewal is refused 30 days after expiry, for a host that is not a member, and for a
+    // certificate from another CA.
     let refused = [
         (authority.expired_tls(2, 31 * DAY), 2),
         (authority.expired_tls(9, 10 * DAY), 9),
