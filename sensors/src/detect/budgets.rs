@@ -20,7 +20,7 @@ use super::auth_failures::{NAMES, Pace, Span, AuthFailure, Striker, Sum};
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
-/// The upper bound on the per-minute limit.
+/// The upper bound on configured limits and factors.
 pub(super) const MAX_LIMIT: u32 = 1_000;
 /// The factor on the budget of a source whose address is proven, but which cannot be distinguished
 /// from a guesser yet.
