@@ -1,8 +1,8 @@
 //! The encoding of the commands about servers between hosts. One command may have several wire
 //! forms. A host sends the newest form that can represent the command.
 //!
-//! These forms are decoded only because hosts of version 0.3.0 send them: `Create`, `Clone`,
-//! `Change`, `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
+//! These forms are never sent, but are still decoded, since hosts of version 0.3.0 send them:
+//! `Create`, `Clone`, `Change`, `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
 
 use std::net::IpAddr;
 

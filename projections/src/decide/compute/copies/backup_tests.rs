@@ -91,7 +91,7 @@ impl Compute {
         due.collect()
     }
 
-    /// Records the end of a restore test, whether it was scheduled or requested by a user.
+    /// Records the end of a backup's restore test, whether it was scheduled or requested by a user.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
         let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(task).cloned()

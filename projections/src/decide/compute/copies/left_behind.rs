@@ -7,7 +7,8 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
 impl Compute {
-    /// Whether a snapshot holds data from a server's former host that no user has examined yet.
+    /// Whether a snapshot holds data left behind that no user has examined yet: from a former host,
+    /// from before a failback, or from a copy that may be newer than the server's volume.
     pub fn is_unseen(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_unseen)
     }

@@ -199,7 +199,8 @@ impl Rules<'_> {
     }
 
     /// Records the destinations that are barred after a burst of calls. An update that only clears
-    /// `spared` is accepted in any mode. A stop for a new burst needs there to be no [`TollGap`].
+    /// `spared` is accepted in any mode. A stop for a new burst is accepted only without a
+    /// [`TollGap`], except that a server restricted to domestic calls needs no confirmation.
     pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();

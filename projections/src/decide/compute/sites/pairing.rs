@@ -150,7 +150,7 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    /// Refuses a caller who lacks access to any of the customers.
+    /// Refuses a caller who does not have access to all customers.
     pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
         allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }

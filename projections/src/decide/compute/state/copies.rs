@@ -34,7 +34,8 @@ pub struct RecoveryPointFacts {
     /// Whether the server's data has been replaced since, so that the snapshot is not an earlier
     /// state of it.
     pub is_outdated: bool,
-    /// Whether the snapshot holds data from a former host that no user has examined yet.
+    /// Whether the snapshot holds data left behind, for example on a former host, that no user has
+    /// examined yet.
     pub is_unseen: bool,
     /// Whether the snapshot's settings come from a manifest rather than from this cluster's log.
     pub is_found: bool,

@@ -125,7 +125,8 @@ impl Compute {
     }
 
     /// Makes the defaults apply again to servers for which users' jobs had replaced them. A job is
-    /// `forced` only by a user's choice, so its servers keep that mode as their own setting.
+    /// `forced` only by a user's choice, so its servers get `manual` as their own setting, unless
+    /// they have one, and do not start to fail over automatically.
     pub(super) fn end_displacement_by_schedules(&mut self) {
         let is_forced = |server: &&mut Server| {
             server.safety.failover == FailoverMode::Forced && server.profile.failover() == OwnFailover::Default

@@ -98,8 +98,8 @@ impl Fencing {
 }
 
 impl Compute {
-    /// Starts a new network with fencing by the majority if not all hosts support fencing by
-    /// gateways yet.
+    /// Sets a new network to fencing by its gateway. Until all hosts support that, a new network
+    /// keeps fencing by the majority.
     pub(super) fn note_new_network(&mut self, name: &str) {
         if self.has(Feature::GatewayFencing) && self.network(name).is_none() {
             self.fencing.network(name).fence = NetworkFence::Gateway;

@@ -24,8 +24,9 @@ pub(in crate::decide::compute) fn server_moved_event(server: &Server, to: &PoolR
 }
 
 impl Task {
-    /// The leftover to remove on the host that does not keep the server after a move or takeover,
-    /// if that host has no data of its own.
+    /// The leftover at the place that the server does not keep after a move or takeover, if it
+    /// holds no data of its own: the attachment of a shared image, or a second volume in another
+    /// pool of the same host.
     pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
         let second = self.stays_on_host().then_some(LeftoverKind::SecondVolume(self.epoch));
         self.keeps_volume().then_some(LeftoverKind::Attachment(self.epoch)).or(second)
