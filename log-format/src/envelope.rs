@@ -48,11 +48,7 @@ pub struct Recorded {
 impl Recorded {
     /// The events of an entry as a log of this level stores them. `salt` is called for each erasable
     /// one.
-    pub fn all(
-        mut events: Vec<Event>,
-        (level, observed_at): (Level, Timestamp),
-        salt: &mut dyn FnMut() -> Salt,
-    ) -> Vec<Self> {
+    pub fn all(mut events: Vec<Event>, level: Level, observed_at: Timestamp, salt: &mut dyn FnMut() -> Salt) -> Vec<Self> {
         let has_expiry = Feature::Expiry.is_in(level);
         if has_expiry {
             // The copies go to the end, since events refer to each other by position.

@@ -66,7 +66,7 @@ use crate::frame::Frame;
 use crate::hep::Report;
 use crate::keyed::Key;
 use crate::observation::{Finding, Verdict};
-use crate::packet::{self, Datagram, Packet};
+use crate::packet::{self, AddressPair, Datagram, Packet};
 use crate::policy::{DNS, Policy};
 use crate::prefetch;
 use crate::proof::{FilterSize, NonceEcho};
@@ -301,7 +301,7 @@ impl Engine {
     /// Whether a server's NIC has sent a packet between these addresses although it may not use the
     /// source address.
     #[inline(always)]
-    fn is_forged(&self, ends: (IpAddr, IpAddr), seen: PacketContext) -> bool {
+    fn is_forged(&self, ends: AddressPair, seen: PacketContext) -> bool {
         seen.nic.is_some_and(|nic| self.servers.is_forged(nic, ends))
     }
 
@@ -377,12 +377,8 @@ impl Engine {
 
     /// Whether the kernel drops the packets of this source, so that they are only counted.
     #[inline(always)]
-    fn is_blocked(
-        &mut self,
-        (source, to): (IpAddr, IpAddr),
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) -> bool {
+    fn is_blocked(&mut self, ends: AddressPair, seen: PacketContext, findings: &mut Vec<Finding>) -> bool {
+        let (source, to) = ends;
         let passes =
             || self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to);
         match self.blocked.check(source, seen.now, passes) {

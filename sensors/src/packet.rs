@@ -13,6 +13,9 @@ use crate::streams::Segment;
 use crate::transaction::Path;
 use crate::tunnel::{self, Tunnel};
 
+/// A packet's source and destination address.
+pub(crate) type AddressPair = (IpAddr, IpAddr);
+
 /// Maximum number of VLAN tags and MPLS labels before IP. Real traffic has up to three of each.
 const MAX_TAGS: usize = 8;
 /// Maximum number of IPv6 extension headers. RFC 8200 lists at most seven.
@@ -284,7 +287,7 @@ fn ipv6(octets: &[u8; 16]) -> IpAddr {
     IpAddr::V6(Ipv6Addr::from(*octets)).to_canonical()
 }
 
-fn read_ipv6_payload(mut next: u8, addresses: (IpAddr, IpAddr), mut bytes: &[u8]) -> Option<Carried<'_>> {
+fn read_ipv6_payload(mut next: u8, addresses: AddressPair, mut bytes: &[u8]) -> Option<Carried<'_>> {
     const FRAGMENT: u8 = 44;
     const AUTHENTICATION: u8 = 51;
     for _ in 0..MAX_EXTENSION_HEADERS {
@@ -325,7 +328,7 @@ fn read_ipv6_payload(mut next: u8, addresses: (IpAddr, IpAddr), mut bytes: &[u8]
 }
 
 #[inline]
-fn read_transport(protocol: u8, addresses: (IpAddr, IpAddr), bytes: &[u8]) -> Option<Carried<'_>> {
+fn read_transport(protocol: u8, addresses: AddressPair, bytes: &[u8]) -> Option<Carried<'_>> {
     const TCP: u8 = 6;
     const ICMP: u8 = 1;
     const ICMPV6: u8 = 58;
@@ -366,7 +369,8 @@ fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'sta
 }
 
 #[inline(always)]
-fn read_udp((source, destination): (IpAddr, IpAddr), bytes: &[u8]) -> Option<Carried<'_>> {
+fn read_udp(addresses: AddressPair, bytes: &[u8]) -> Option<Carried<'_>> {
+    let (source, destination) = addresses;
     let (source_port, rest) = take_u16(bytes)?;
     let (destination_port, rest) = take_u16(rest)?;
     let (length, rest) = take_u16(rest)?;
@@ -379,7 +383,8 @@ fn read_udp((source, destination): (IpAddr, IpAddr), bytes: &[u8]) -> Option<Car
     Some(Carried::Packet(Packet::Udp(datagram)))
 }
 
-fn read_tcp((source, destination): (IpAddr, IpAddr), bytes: &[u8]) -> Option<Carried<'_>> {
+fn read_tcp(addresses: AddressPair, bytes: &[u8]) -> Option<Carried<'_>> {
+    let (source, destination) = addresses;
     let (source_port, rest) = take_u16(bytes)?;
     let (destination_port, rest) = take_u16(rest)?;
     let (sequence, rest) = rest.split_first_chunk()?;

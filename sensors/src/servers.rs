@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::frame::{Frame, LinkType};
 use crate::keyed::Key;
+use crate::packet::AddressPair;
 
 /// A server of the cluster, on any host.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -97,7 +98,8 @@ impl ServerLookup {
 
     /// Whether the NIC has sent a packet with a source address that its server may not use.
     #[inline]
-    pub(crate) fn is_forged(&self, nic: NicId, (source, destination): (IpAddr, IpAddr)) -> bool {
+    pub(crate) fn is_forged(&self, nic: NicId, ends: AddressPair) -> bool {
+        let (source, destination) = ends;
         let holds =
             |networks: &[IpNet], address: IpAddr| networks.iter().any(|network| network.contains(&address));
         self.nic(nic).is_some_and(|(nic, server)| {

@@ -288,7 +288,8 @@ impl Transactions {
         if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests }
     }
 
-    fn transaction(&self, path: Path, kind: AttackKind, (message, branch): Request<'_, '_>) -> u64 {
+    fn transaction(&self, path: Path, kind: AttackKind, request: Request<'_, '_>) -> u64 {
+        let (message, branch) = request;
         let hash = self
             .key
             .hash(Purpose::Transaction)

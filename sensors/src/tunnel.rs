@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use crate::packet::{Carried, Packet, after_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16};
+use crate::packet::{AddressPair, Carried, Packet, after_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16};
 
 /// IPv4 in IP.
 pub(crate) const IPV4: u8 = 4;
@@ -28,7 +28,8 @@ pub(crate) struct Tunnel {
 
 impl Tunnel {
     /// The tunnel for one more level inside `outer`; `None` at the maximum depth.
-    pub(crate) fn within(outer: Option<Self>, (source, destination): (IpAddr, IpAddr)) -> Option<Self> {
+    pub(crate) fn within(outer: Option<Self>, ends: AddressPair) -> Option<Self> {
+        let (source, destination) = ends;
         match outer {
             None => Some(Self { source, destination, depth: 1 }),
             Some(outer) => (outer.depth < MAX_DEPTH).then(|| Self { depth: outer.depth + 1, ..outer }),

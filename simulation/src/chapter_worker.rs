@@ -25,7 +25,7 @@ pub(crate) enum ChapterOrder {
     /// Count the attacks in a chapter.
     Count(CountOrder),
     Erase(EraseOrder),
-    /// Fetch what a snapshot stands for from another host.
+    /// Fetch the chapters that a snapshot covers from another host.
     Fetch(FetchOrder),
     /// Work on saved states or old chapters.
     Chore(Housekeeping),
@@ -45,7 +45,7 @@ impl RepairSource for Other {
     }
 
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
-        let part = fetch::file_part(&self.disk, &self.data, (chapter, name), offset, PART_BYTES);
+        let part = fetch::file_part(&self.disk, &self.data, chapter, name, offset, PART_BYTES);
         part.map_err(|reason| BulkError::Refused { host: self.host, reason })
     }
 }
@@ -72,11 +72,11 @@ pub(crate) struct ChapterWorker {
     context: Option<WorkerContext>,
     queue: VecDeque<ChapterOrder>,
     in_flight: Option<ChapterOrder>,
-    /// What a fetch has brought so far.
+    /// The data that a fetch has received so far.
     fetcher: Fetcher,
     /// The host that provides chapters.
     other: Option<Other>,
-    /// Hosts that could not provide them, so that the next one is asked.
+    /// Hosts that could not provide the chapters, so that the next host is asked.
     refused: BTreeSet<HostId>,
 }
 
@@ -125,7 +125,7 @@ impl ChapterWorker {
         self.refused.contains(&host)
     }
 
-    /// Sets whether the other host can be reached.
+    /// Sets the host that provides chapters; `None` if it cannot be reached.
     pub(crate) fn meet(&mut self, other: Option<Other>) {
         self.other = other;
     }
@@ -177,7 +177,8 @@ impl ChapterWorker {
         Ok(progress)
     }
 
-    /// The process ends. Its current work is completed as far as the disk allows, without a report.
+    /// Handles the end of the process: completes the current work as far as the disk allows,
+    /// without a report.
     pub(crate) fn end(&mut self) {
         let _ = self.finish(&mut Others::default());
         self.context = None;
@@ -190,7 +191,7 @@ impl ChapterWorker {
 impl WorkerContext {
     fn seal(&self, order: &SealOrder) -> Result<Input, ChapterError> {
         let Self { disk, data, cluster, history } = self;
-        let seal = node::seal::seal(disk, data, (*cluster, history), order, &mut || ())?;
+        let seal = node::seal::seal(disk, data, *cluster, history, order, &mut || ())?;
         Ok(Input::Sealed { seal: Box::new(seal) })
     }
 }

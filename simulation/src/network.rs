@@ -12,6 +12,9 @@ use log_format::ids::HostId;
 
 use crate::prng::Prng;
 
+/// The sending host and the receiving host.
+type Direction = (HostId, HostId);
+
 /// Quality of the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinkQuality {
@@ -60,9 +63,9 @@ pub(crate) struct Network {
     prng: Prng,
     link_quality: LinkQuality,
     cut: BTreeSet<(HostId, HostId)>,
-    /// Messages of each direction are held back until then.
+    /// For each direction, the time until which messages are held back.
     clogged: BTreeMap<(HostId, HostId), Duration>,
-    /// Outgoing messages of each host are lost until then.
+    /// For each host, the time until which its outgoing messages are lost.
     silent: BTreeMap<HostId, Duration>,
     /// Arrival of the last message of each direction.
     last: BTreeMap<(HostId, HostId), Duration>,
@@ -133,7 +136,7 @@ impl Network {
         SendOutcome::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
     }
 
-    fn delay(&mut self, now: Duration, direction: (HostId, HostId)) -> Duration {
+    fn delay(&mut self, now: Duration, direction: Direction) -> Duration {
         let most = if self.prng.chance_per_mille(self.link_quality.slow) { self.link_quality.longest } else { LATENCY };
         let clogged = self.clogged.get(&direction).map_or(Duration::ZERO, |until| until.saturating_sub(now));
         let delay = clogged + SHORTEST + self.prng.up_to(most);

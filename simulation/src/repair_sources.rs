@@ -37,6 +37,6 @@ impl RepairSource for Running {
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
         let Self { host, disk, data } = self;
         let refused = |reason| BulkError::Refused { host: *host, reason };
-        file_part(&*disk, data.as_path(), (chapter, name), offset, AT_ONCE).map_err(refused)
+        file_part(&*disk, data.as_path(), chapter, name, offset, AT_ONCE).map_err(refused)
     }
 }

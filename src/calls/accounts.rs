@@ -10,6 +10,9 @@ use sensors::signalling::Signal;
 
 use crate::explanations;
 
+/// The address and the name under which attempts are counted.
+type AttemptKey = (IpAddr, String);
+
 /// The maximum number of contacts that are remembered.
 const MAX_PHONES: usize = 20_000;
 /// The maximum number of accounts with open attempts: in all, of unknown sources, and of one
@@ -20,7 +23,7 @@ const MAX_PER_UNKNOWN_SOURCE: usize = 3;
 /// A phone follows up a challenge, and a system responds, within this time.
 const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// This many challenges or requests in a row without a follow-up are a failure.
-const WITHOUT_SEQUEL: u32 = 3;
+const MAX_WITHOUT_FOLLOW_UP: u32 = 3;
 /// How long a failure is shown after its last attempt: of a known source, and of an unknown one.
 const SHOWN: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
 
@@ -49,7 +52,7 @@ pub struct Accounts {
 }
 
 impl Accounts {
-    /// Takes over the phones that the host knows, including those from before its start.
+    /// Adopts the phones that the host knows, including those that registered before it started.
     pub fn know(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
         if self.phones.len() > MAX_PHONES / 2 {
             self.phones.clear();
@@ -57,12 +60,13 @@ impl Accounts {
         self.phones.extend(phones.take(MAX_PHONES));
     }
 
-    /// The account of the phone at `peer` that calls itself `user`; `None` if it is no phone.
+    /// The account of the phone at `peer` that calls itself `user`; `None` if the peer is not a
+    /// phone.
     pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
         let from = |port| self.phones.range((SocketAddr::new(peer.ip(), port), String::new())..);
         let at_port = || from(peer.port()).take_while(|(address, _)| *address == peer);
         let mut at_address = from(0).take_while(|(address, _)| address.ip() == peer.ip());
-        // Some phones add to their account's name in their contact.
+        // Some phones append a suffix to their account name in their Contact.
         let named = at_port().filter(|(_, account)| user.starts_with(account)).last();
         let found =
             named.or_else(|| at_port().next()).or_else(|| at_address.find(|(_, account)| account == user));
@@ -96,7 +100,7 @@ impl Accounts {
         }
     }
 
-    fn ask(&mut self, key: (IpAddr, String), signal: &Signal) {
+    fn ask(&mut self, key: AttemptKey, signal: &Signal) {
         if !self.attempts.contains_key(&key) && !self.has_room(signal) {
             return;
         }
@@ -175,10 +179,10 @@ impl Accounts {
 impl Attempts {
     fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
         // After refusals, silence is mostly caused by a block, and the cause is still the password.
-        if self.unanswered >= WITHOUT_SEQUEL && self.refusals == 0 {
+        if self.unanswered >= MAX_WITHOUT_FOLLOW_UP && self.refusals == 0 {
             return Some((None, self.unanswered, AccountFailure::NoResponse));
         }
-        if self.challenges >= WITHOUT_SEQUEL {
+        if self.challenges >= MAX_WITHOUT_FOLLOW_UP {
             return Some((Some(401), self.challenges, AccountFailure::NoPassword));
         }
         let cause = match self.refusal {

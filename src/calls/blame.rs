@@ -12,7 +12,8 @@ use crate::{rounded, second};
 /// The network towards a peer is blamed if the peer reports twice the degradation that left the
 /// system, plus this many percent.
 const ON_THE_WAY_PERCENT: f64 = 2.0;
-/// The share of a call's time, in percent, from which throttling is a cause, and other waiting.
+/// Throttling counts as a cause from this percentage of a call's time. The next constant is the
+/// threshold for other waiting.
 const THROTTLED_PERCENT: u64 = 1;
 const WAITING_PERCENT: u64 = 10;
 
@@ -48,14 +49,15 @@ fn side(call: &Call, leg: &Leg) -> Blame {
     }
 }
 
-fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFinding {
+fn finding(call: &Call, code: Code, leg: usize, span: Span) -> CallFinding {
+    let (from, until) = span;
     let from_second = second(call.began, from);
     let until_second = second(call.began, until);
     CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
 }
 
-/// The cause of a direction that its listener did not hear. Each cause explains those that follow
-/// it.
+/// Finds why a listener heard nothing in one direction. Causes are checked in order, since each
+/// explains those that follow it.
 fn silence(call: &Call) -> Option<Verdict> {
     let first = |state, direction: fn(&Leg) -> &Timeline| {
         call.answered().find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))

@@ -15,10 +15,10 @@ use crate::ledger::{Ledger, mark_bad_uplink};
 use crate::timeline::MIN_PACKETS;
 use crate::{micros, rtcp};
 
-/// The maximum number of telephone systems, and the most streams at a time.
+/// The maximum numbers of telephone systems and of simultaneous streams.
 const MAX_SYSTEMS: usize = 1_024;
 const MAX_STREAMS: usize = 262_144;
-/// The time of the capture between two readings.
+/// The interval, in capture time, at which the streams' counters are read.
 const READ_EVERY: Duration = Duration::from_secs(1);
 /// A stream is forgotten after this long without a packet, as in the kernel.
 const IDLE_MICROS: u64 = 20_000_000;
@@ -39,8 +39,9 @@ pub struct CapturedCalls {
 }
 
 impl CapturedCalls {
-    /// Takes a datagram or a message. Returns the calls that were over before it.
-    pub fn take(&mut self, (hop, bytes): Tapped<'_>) -> Vec<CallRecord> {
+    /// Processes a datagram or a message. Returns the calls that ended before it.
+    pub fn take(&mut self, tapped: Tapped<'_>) -> Vec<CallRecord> {
+        let (hop, bytes) = tapped;
         let is_due = hop.at.since(self.read_at).max(self.read_at.since(hop.at)) >= READ_EVERY;
         let mut ended = if is_due { self.read(hop.at) } else { Vec::new() };
         // A pause in the capture gets a reading of its own.
@@ -112,7 +113,7 @@ impl CapturedCalls {
         self.systems.values_mut().flat_map(|(_, ledger)| ledger.pending_records(next).ended).collect()
     }
 
-    /// The remaining calls, as they stand at the end of the file.
+    /// The remaining calls, in their state at the end of the file.
     pub fn end(&mut self) -> Vec<CallRecord> {
         let mut ended = self.read(self.now);
         for (_, ledger) in self.systems.values_mut() {

@@ -3,6 +3,9 @@
 
 use engine_protocol::audio::{CLOCK_RATES, StreamCounts, Timing};
 
+/// The running jitter and the running delay.
+type RunningTiming = (u32, u32);
+
 const COMFORT_NOISE: u8 = 13;
 const G729: u8 = 18;
 const FIRST_DYNAMIC: u8 = 96;
@@ -110,7 +113,8 @@ impl Counter {
     }
 }
 
-fn count_timing(timing: &mut Timing, (jitter, delay): &mut (u32, u32), change: i64, is_regular: bool) {
+fn count_timing(timing: &mut Timing, running: &mut RunningTiming, change: i64, is_regular: bool) {
+    let (jitter, delay) = running;
     let size = change.unsigned_abs().min(MAX_CHANGE_MICROS) as u32;
     *jitter = *jitter - (*jitter + 8) / 16 + size;
     if !is_regular {

@@ -283,12 +283,8 @@ impl Leg {
     }
 
     /// The part of a time span in which the leg expects audio, and what missing packets mean in it.
-    pub(crate) fn expects(
-        &self,
-        (from, until): Span,
-        addresses: &[IpAddr],
-        is_whole: bool,
-    ) -> (Span, Option<AudioState>) {
+    pub(crate) fn expects(&self, span: Span, addresses: &[IpAddr], is_whole: bool) -> (Span, Option<AudioState>) {
+        let (from, until) = span;
         let is_two_way = |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
         let silence = self.answered.map(|_| {
             match is_two_way(&self.own) && is_two_way(&self.far) && self.is_anchored(addresses) {
@@ -343,7 +339,8 @@ impl Leg {
 
     /// The leg as a record shows it. The span is that of its call so far, and `round_trip_ms` is
     /// between the call's ends.
-    pub(crate) fn shown(&self, (began, until): Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
+    pub(crate) fn shown(&self, span: Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
+        let (began, until) = span;
         let [from, to, dialled] = self.numbers.clone();
         let reports = &self.leg_audio.reports;
         let (streams, timeline) = self.leg_audio.shown(began, round_trip_ms);

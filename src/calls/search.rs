@@ -107,7 +107,8 @@ impl Search {
         }
     }
 
-    fn unpack<T: DeserializeOwned>(&self, kind: Kind, (start, offset, length): Block) -> Vec<T> {
+    fn unpack<T: DeserializeOwned>(&self, kind: Kind, block: Block) -> Vec<T> {
+        let (start, offset, length) = block;
         let [_, path] = self.files.paths(kind, start);
         self.unless_damaged(File::open(path).and_then(|mut file| {
             let mut json = Vec::new();

@@ -7,6 +7,9 @@ use sensors::signalling::Codec;
 use crate::rating::{Grade, Tally};
 use crate::rounded;
 
+/// The time and the sequence number of a packet, and the number of the reading that counted it.
+type LastPacket = (u64, Option<u16>, u64);
+
 /// A stream has stopped and come back if it has had no packet for this long.
 const PAUSE_MICROS: u64 = 1_000_000;
 /// No packet holds less audio, so a larger jump of the sequence is a restart.
@@ -40,9 +43,7 @@ pub(crate) struct Stream {
     pub(crate) clock_rate: u32,
     pub(crate) total: Tally,
     most_jitter: Option<u32>,
-    /// The time and the sequence number of the last packet, and the number of the reading that
-    /// counted it.
-    last: Option<(u64, Option<u16>, u64)>,
+    last: Option<LastPacket>,
 }
 
 impl Stream {
@@ -119,7 +120,8 @@ impl Stream {
 }
 
 /// The packets that were lost in a gap so long that the stream is counted from 0 again.
-fn skipped((at, sequence, _): (u64, Option<u16>, u64), now: &StreamCounts) -> Option<u64> {
+fn skipped(last: LastPacket, now: &StreamCounts) -> Option<u64> {
+    let (at, sequence, _) = last;
     let skipped = u64::from(now.sequence?.wrapping_sub(now.expected as u16).wrapping_sub(sequence?));
     (skipped < 1 << 15 && skipped * SHORTEST_PACKET_MICROS <= now.first.saturating_sub(at)).then_some(skipped)
 }

@@ -12,6 +12,9 @@ use crate::rating::{Grade, Degradation, STRETCH, Tally};
 use crate::rtcp::Report;
 use crate::stream::StreamDelta;
 
+/// A span of time and what was measured in it.
+type Spanned<T> = (Span, T);
+
 /// The maximum number of stretches. Beyond that, the shortest harmless ones join their neighbours.
 const MAX_STRETCHES: usize = 24;
 /// The maximum number of readings, and the most reports, of the last ten seconds.
@@ -254,7 +257,8 @@ impl Timeline {
     }
 
     /// Gives the last part of the timeline another state, as far back as audio was to be heard.
-    fn mark(&mut self, (from, until): Span, state: State) {
+    fn mark(&mut self, marked: Span, state: State) {
+        let (from, until) = marked;
         let mut begins = until;
         let is_open = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
         while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
@@ -305,9 +309,10 @@ impl Timeline {
     }
 
     /// The whole bad time around the worst ten seconds.
-    pub(crate) fn around(&self, (from, until): Span) -> Span {
+    pub(crate) fn around(&self, span: Span) -> Span {
+        let (from, until) = span;
         let is_around = |stretch: &&Stretch| stretch.state == State::Bad && stretch.span.0 < until && from < stretch.span.1;
-        self.stretches.iter().find(is_around).map_or((from, until), |stretch| stretch.span)
+        self.stretches.iter().find(is_around).map_or(span, |stretch| stretch.span)
     }
 
     /// The worse of what was counted and what was reported.
@@ -318,7 +323,7 @@ impl Timeline {
 }
 
 /// Adds something, and forgets what is older than a stretch.
-fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: (Span, T)) {
+fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
     let old = recent.iter().take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH).count();
     recent.drain(..old.max((recent.len() >= MAX_RECENT).into()));
     recent.push_back(new);

@@ -50,6 +50,9 @@ pub(crate) use rbd::disk::CephDisk;
 pub use rbd::{EndGuest, SharedPool};
 pub(crate) use tree::{REFUSED, bad_stream, no_snapshot};
 
+/// Identifies a snapshot in a pool: its server and its recovery point.
+pub(crate) type PointKey = (ServerId, RecoveryPointId);
+
 /// The name of the disk image in a volume of the store `qcow2`. Other files beside it are plain,
 /// and there are no folders.
 pub const DISK: &str = "disk.qcow2";
@@ -185,12 +188,7 @@ pub trait VolumeStore: Send + Sync {
 
     /// Begins a draft volume from the snapshot of an unpacked image, whose data the draft shares.
     /// Otherwise it works like [`Self::draft`].
-    fn draft_from_image(
-        &self,
-        server: ServerId,
-        image: (ServerId, RecoveryPointId),
-        context: &CallContext,
-    ) -> Result<PathBuf, Problem> {
+    fn draft_from_image(&self, server: ServerId, image: PointKey, context: &CallContext) -> Result<PathBuf, Problem> {
         self.draft(server, Some(image), context)
     }
 

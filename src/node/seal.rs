@@ -32,13 +32,7 @@ use crate::{CountOrder, SealOrder};
 /// An existing chapter is accepted as it is, if it has the bounds in `order` and follows the seal
 /// in `order`. It may have come with a snapshot that was fetched while the request was queued. The
 /// log then begins after the chapter, and the chapter's members can no longer be computed.
-pub fn seal<D: Disk>(
-    disk: &D,
-    data: &Path,
-    (cluster, history): (ClusterId, &History<D>),
-    order: &SealOrder,
-    pause: &mut dyn FnMut(),
-) -> Result<Seal, ChapterError> {
+pub fn seal<D: Disk>(disk: &D, data: &Path, cluster: ClusterId, history: &History<D>, order: &SealOrder, pause: &mut dyn FnMut()) -> Result<Seal, ChapterError> {
     let previous = order.previous.as_ref().map_or(Hash::default(), Seal::hash);
     let is_ordered = |seal: &Seal| {
         (seal.cluster, seal.previous) == (cluster, previous)
@@ -164,7 +158,7 @@ mod tests {
         let fetched = chapter::build(&*disk, data, &plan, history.iter(first, last.next())).unwrap();
 
         let order = SealOrder { chapter, first, last, previous: None };
-        let sealed = |order: &SealOrder| seal(&*disk, data, (CLUSTER, &history), order, &mut || {});
+        let sealed = |order: &SealOrder| seal(&*disk, data, CLUSTER, &history, order, &mut || {});
         assert_eq!(sealed(&order).unwrap(), fetched);
         let other = SealOrder { last: first, ..order };
         assert!(matches!(sealed(&other), Err(ChapterError::Other { .. })));

@@ -29,6 +29,9 @@ use crate::seal::fetch;
 use crate::seal::repair::{self, RepairSources};
 use crate::{HaltReason, Input};
 
+/// A disk and the data directory on it.
+pub(crate) type DataPlace<'a, D> = (&'a D, &'a Path);
+
 /// Background work on saved states and old chapters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Housekeeping {
@@ -148,7 +151,8 @@ pub(crate) fn load<F: DiskFile>(
 }
 
 /// The headers of a host's saved states, the oldest first, without those that cannot be read.
-pub fn headers<D: Disk>((disk, data): (&D, &Path)) -> Vec<Header> {
+pub fn headers<D: Disk>(place: DataPlace<'_, D>) -> Vec<Header> {
+    let (disk, data) = place;
     let names = state::list(disk, data).unwrap_or_default();
     names.into_iter().filter_map(|name| Header::read(disk, data, name).ok()).collect()
 }

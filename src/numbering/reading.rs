@@ -119,7 +119,8 @@ impl Plan {
     }
 
     /// Whether this may be a domestic number behind a prefix that is not known yet.
-    fn may_be_prefixed(&self, text: &str, (at, number): &Placed, foreign: Option<&Placed>) -> bool {
+    fn may_be_prefixed(&self, text: &str, placed: &Placed, foreign: Option<&Placed>) -> bool {
+        let (at, number) = placed;
         let is_foreign_after_all =
             foreign.is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
         // Carriers ignore digits after a complete number, so a fraudster may append a domestic
@@ -134,7 +135,9 @@ impl Plan {
 
     /// Whether the guess of a domestic number behind an unknown prefix is likelier than the foreign
     /// number.
-    fn outweighs(&self, (guess_at, guess): &Placed, placed @ (at, foreign): &Placed) -> bool {
+    fn outweighs(&self, guessed: &Placed, placed: &Placed) -> bool {
+        let (guess_at, guess) = guessed;
+        let (at, foreign) = placed;
         let is_confirmed = self.format.is_confirmed;
         if foreign.is_assigned() {
             let has_code = matches!(guess.spelling, Spelling::International(_) | Spelling::E164);
@@ -145,7 +148,8 @@ impl Plan {
         !(is_confirmed && is_weak)
     }
 
-    fn judge(&self, text: &str, (at, number): &Placed, has_no_other_reading: bool) -> Reading {
+    fn judge(&self, text: &str, placed: &Placed, has_no_other_reading: bool) -> Reading {
+        let (at, number) = placed;
         let is_premium = number.is_premium();
         if self.is_free(number.region) && !is_premium {
             return Reading::AtHome;
@@ -194,7 +198,8 @@ fn has_rates_of(one: &Region, other: &Region) -> bool {
 
 /// Whether the offset `at` is within the exit code of a foreign number. The second zero of 00 looks
 /// like a national prefix.
-fn is_in_exit(at: usize, (start, foreign): &Placed) -> bool {
+fn is_in_exit(at: usize, placed: &Placed) -> bool {
+    let (start, foreign) = placed;
     (*start..=start + foreign.exit_length().unwrap_or_default()).contains(&at)
 }
 
@@ -210,7 +215,8 @@ fn is_local(text: &str, numbers: &[Placed]) -> bool {
     (is_digits(text) && text.len() < E164_DIGITS) || numbers.iter().any(is_in_new_range)
 }
 
-fn written(text: &str, (at, number): &Placed) -> Option<Written> {
+fn written(text: &str, placed: &Placed) -> Option<Written> {
+    let (at, number) = placed;
     let prefix = text.get(..*at)?.to_owned();
     let is_sound = TrunkPrefixes::are_sound(std::slice::from_ref(&prefix));
     is_sound.then_some(Written { prefix, is_e164: number.spelling == Spelling::E164 })

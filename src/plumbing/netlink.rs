@@ -49,12 +49,7 @@ const MAX_DUMP_ATTEMPTS: usize = 16;
 
 /// Sends a request on a socket of its own, and parses each message of the answer with `read`. The
 /// protocol `None` means `NETLINK_ROUTE`, for interfaces, addresses and routes.
-pub fn query<T>(
-    protocol: Option<Protocol>,
-    (kind, flags): (u16, u16),
-    body: &[u8],
-    read: impl Fn(&[u8]) -> Option<T>,
-) -> io::Result<Vec<T>> {
+pub fn query<T>(protocol: Option<Protocol>, kind: u16, flags: u16, body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     let mut request = Writer::default();
     let begun = request.begin(kind, flags | NLM_F_REQUEST, 0);
     request.extend(body);

@@ -24,6 +24,9 @@ use std::time::Duration;
 use etherparse::PacketBuilder;
 use log_format::time::Timestamp;
 
+/// A datagram's source and target.
+pub(crate) type Ends = (SocketAddr, SocketAddr);
+
 /// Records that wait for one output: about a second of the busiest traffic, 3 MB at most.
 const QUEUED_RECORDS: usize = 4_096;
 /// Longest datagram recorded. Longer ones are cut in the record, which states the true length, as a
@@ -119,12 +122,7 @@ impl Tap {
     ///
     /// # Errors
     /// When no IP packet could carry it; the caller counts that.
-    pub fn record(
-        &self,
-        at: Timestamp,
-        ends: (SocketAddr, SocketAddr),
-        payload: &[u8],
-    ) -> Result<(), TapError> {
+    pub fn record(&self, at: Timestamp, ends: Ends, payload: &[u8]) -> Result<(), TapError> {
         let ends = (self.shared.map.recorded(ends.0), self.shared.map.recorded(ends.1));
         let record: Arc<[u8]> = record(at, &packet(ends, payload)?).into();
         let mut outputs = self.shared.outputs.lock().unwrap_or_else(PoisonError::into_inner);
@@ -212,7 +210,8 @@ fn record(at: Timestamp, packet: &[u8]) -> Vec<u8> {
 }
 
 /// The IP packet that carries this payload between these ends (source, target).
-fn packet((source, target): (SocketAddr, SocketAddr), payload: &[u8]) -> Result<Vec<u8>, TapError> {
+fn packet(ends: Ends, payload: &[u8]) -> Result<Vec<u8>, TapError> {
+    let (source, target) = ends;
     let builder = match (source.ip(), target.ip()) {
         (IpAddr::V4(from), IpAddr::V4(to)) => PacketBuilder::ipv4(from.octets(), to.octets(), HOPS),
         (IpAddr::V6(from), IpAddr::V6(to)) => PacketBuilder::ipv6(from.octets(), to.octets(), HOPS),

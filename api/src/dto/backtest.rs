@@ -8,6 +8,9 @@ use projections::backtest::{Backtest, Change, Difference, Penalties, Penalty};
 
 use super::block::address_text;
 
+/// Whether a source has registered, if that is known, and the difference found for it.
+type SourceDifference = (Option<bool>, Difference);
+
 /// The maximum number of listed sources, with customers first. The counts include all sources.
 const MOST_NAMED: usize = 200;
 
@@ -42,7 +45,8 @@ pub(crate) fn backtested(
     }
 }
 
-fn source((registered, found): &(Option<bool>, Difference)) -> BacktestedSource {
+fn source(difference: &SourceDifference) -> BacktestedSource {
+    let (registered, found) = difference;
     let Difference { source, change, was, would } = found;
     let was = was.map(penalty);
     let would = would.map(penalty);

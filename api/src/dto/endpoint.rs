@@ -10,7 +10,11 @@ use projections::decide;
 use super::block::{actor_name, address_text};
 use super::shown;
 
-pub(crate) fn endpoint((network, endpoint): (IpNet, &decide::Endpoint)) -> Endpoint {
+/// A network and the endpoint that names it.
+type EndpointEntry<'a> = (IpNet, &'a decide::Endpoint);
+
+pub(crate) fn endpoint(entry: EndpointEntry<'_>) -> Endpoint {
+    let (network, endpoint) = entry;
     let decide::Endpoint { name, customer_label: customer, by, since, log_index, .. } = endpoint;
     Endpoint {
         network: address_text(network),

@@ -11,7 +11,11 @@ use projections::url::shortened;
 use super::block::actor_name;
 use super::shown;
 
-pub(crate) fn feed((name, feed): (&Text, &decide::Feed), now: Timestamp) -> Feed {
+/// A feed's name and the feed.
+type FeedEntry<'a> = (&'a Text, &'a decide::Feed);
+
+pub(crate) fn feed(entry: FeedEntry<'_>, now: Timestamp) -> Feed {
+    let (name, feed) = entry;
     let file = |file: &decide::FeedFile| FeedFile {
         entries: file.entries,
         left_out: file.left_out,

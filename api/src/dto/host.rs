@@ -17,6 +17,9 @@ use super::compute::ComputeView;
 use super::shown;
 use crate::ports::{self, ClusterView, HostView};
 
+/// A protected system's address and its test.
+type SystemTestEntry<'a> = (&'a SocketAddr, &'a SystemTest);
+
 pub(crate) fn excluded(Exclusion { since, by, note }: &Exclusion) -> Excluded {
     Excluded { since: (*since).into(), by: actor_name(by), note: shown(note) }
 }
@@ -72,7 +75,8 @@ pub(crate) fn hosts(view: ClusterView, servers: ComputeView<'_>) -> Vec<Host> {
     hosts.into_iter().map(|host| convert(host, this, commit, &alerts, servers)).collect()
 }
 
-fn protection((system, test): (&SocketAddr, &SystemTest)) -> Protection {
+fn protection(entry: SystemTestEntry<'_>) -> Protection {
+    let (system, test) = entry;
     let SystemTest { tester, outcome, detail, at, passed } = test;
     Protection {
         system: system.to_string(),

@@ -53,10 +53,9 @@ pub(crate) fn messages<'a>(
         let entry = Entry { index, envelope };
         let position = Position { index, ordinal };
         let host = envelope.origin.host;
-        let times = (envelope.accepted_at, recorded.observed_at);
         let message = match &recorded.event {
             Event::Attack(AttackEvent::Observed(event)) => {
-                let row = AttackRow::new(position, times, host, event);
+                let row = AttackRow::new(position, envelope.accepted_at, recorded.observed_at, host, event);
                 Some(Message::Attack(attack(&row, around.view, endpoints, then)))
             }
             // Failed authentications are too many to stream, and the `hosts` messages show hosts.

@@ -9,6 +9,9 @@ use serde_json::{Map, Value};
 
 use super::view;
 
+/// The read models and the time at which they are read.
+type ModelsAt<'a> = (&'a ReadModels, Timestamp);
+
 /// The lists that are compared, each with the members that identify an item.
 const LISTS: [(&str, &[&str]); 11] = [
     ("blocks", &["address", "scope", "port"]),
@@ -72,10 +75,7 @@ fn as_object<S: Serializer>(pairs: &[(impl Serialize, impl Serialize)], out: S) 
 }
 
 /// Compares the read models of two points in time.
-pub fn changes(
-    before: (&ReadModels, Timestamp),
-    after: (&ReadModels, Timestamp),
-) -> serde_json::Result<Changes> {
+pub fn changes(before: ModelsAt<'_>, after: ModelsAt<'_>) -> serde_json::Result<Changes> {
     let at = |name, (views, now)| view(name, views, now).unwrap_or(Ok(Value::Null));
     let mut lists = Vec::new();
     for (name, key) in LISTS {

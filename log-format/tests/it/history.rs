@@ -220,8 +220,7 @@ fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
 fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
     let described = CustomerDescribed { contact: "Ana Ruiz".to_owned(), ..CustomerDescribed::default() };
     let stored = |level| {
-        let when = (Level::new(level), Timestamp::ZERO);
-        let events = Recorded::all(vec![described.clone().into()], when, &mut || Salt::new([7; 16]));
+        let events = Recorded::all(vec![described.clone().into()], Level::new(level), Timestamp::ZERO, &mut || Salt::new([7; 16]));
         let envelope =
             Envelope::decode(&Envelope { events, ..samples::envelope() }.encode().unwrap()).unwrap();
         assert!(

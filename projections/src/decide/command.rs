@@ -634,7 +634,7 @@ impl Command {
         model: &Model, now: Timestamp,
         salt: &mut dyn FnMut() -> Salt,
     ) -> Envelope {
-        let events = Recorded::all(events, (model.level(), self.observed_at), salt);
+        let events = Recorded::all(events, model.level(), self.observed_at, salt);
         Envelope { command: self.id, origin: self.origin, accepted_at: model.next_accepted_at(now), events }
     }
 

@@ -166,8 +166,7 @@ impl ReadModels {
         self.compute.follow_owners(event, &mut self.accounts, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
-                let times = (at, *observed_at);
-                self.attacks.add(AttackRow::new(position, times, envelope.origin.host, observed));
+                self.attacks.add(AttackRow::new(position, at, *observed_at, envelope.origin.host, observed));
                 self.summary.count_attack(observed.attack, at);
             }
             Event::Attack(AttackEvent::Noted(noted)) => {

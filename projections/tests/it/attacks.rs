@@ -125,7 +125,7 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
         for _ in 0..=numbers.below(3) {
             let attack = repeated.clone().unwrap_or_else(|| numbers.attack());
             let id = Position { index, ordinal: u16::try_from(events.len()).unwrap() };
-            fixture.rows.push(AttackRow::new(id, (at, observed_at), HostId::new(host), &attack));
+            fixture.rows.push(AttackRow::new(id, at, observed_at, HostId::new(host), &attack));
             events.push(recorded(observed_at, Event::Attack(AttackEvent::Observed(attack))));
         }
         let envelope = envelope(host, at, events);

@@ -19,6 +19,9 @@ use projections::read::Reason;
 
 use crate::world::{THIS, World, administrator, attack, auth_failures};
 
+/// A chapter's number and the chapter.
+type ChapterEntry<'a> = (ChapterNumber, &'a Chapter);
+
 /// Runs a scenario: keeps comments and commands, and writes the actual results.
 pub(crate) fn tell(story: &str) -> String {
     let mut world = World::new();
@@ -290,7 +293,8 @@ fn member_text(world: &World, member: &Member) -> String {
     format!("{host} at {} {} {activity} key {key:?}", peer.as_deref().unwrap_or("-"), role.name())
 }
 
-fn chapter_text((number, chapter): (ChapterNumber, &Chapter)) -> String {
+fn chapter_text(entry: ChapterEntry<'_>) -> String {
+    let (number, chapter) = entry;
     let Chapter { last, cut_at: _, seal, witnesses, is_rolled_up } = chapter;
     let seal = seal.map(|[first, ..]| first);
     let witnesses = witnesses.iter().map(|host| host.get());

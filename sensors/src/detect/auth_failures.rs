@@ -12,6 +12,9 @@ use log_format::time::Timestamp;
 use super::meter::Sliding;
 use super::{Ambiguity, Strength, Subject};
 
+/// Which failures are summed: those of one port or of all, and at which pace.
+type Selection = (Option<u16>, Pace);
+
 /// Initial capacity for failures, enough for a mistyped password.
 const FEW_AUTH_FAILURES: usize = 4;
 /// The maximum number of accounts of a source that are counted separately, and so can be recognised
@@ -378,7 +381,8 @@ impl Striker {
 
     /// Sums the failures of accounts up to this pace. With a port, only those that are known to
     /// come from it count.
-    pub(super) fn sum(&self, (port, pace): (Option<u16>, Pace), span: Span, now: Timestamp) -> Sum {
+    pub(super) fn sum(&self, selection: Selection, span: Span, now: Timestamp) -> Sum {
+        let (port, pace) = selection;
         if span == Span::Minute {
             let counts = |auth_failure: &AuthFailure| pace == Pace::Steady || self.pace(auth_failure.account) <= pace;
             return self.sum_of(|auth_failure| port.is_none_or(|port| auth_failure.port == port) && counts(auth_failure));

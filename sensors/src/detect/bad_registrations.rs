@@ -19,6 +19,7 @@ use super::{Ambiguity, Strength, Subject};
 use crate::keyed::Key;
 use crate::policy::{Policy, SystemRules};
 use crate::table::{Fill, Table};
+use crate::packet::AddressPair;
 
 /// Maximum number of unknown sources with proven failed authentications, which cannot be forged.
 const PROVEN_CAPACITY: usize = 16_384;
@@ -111,17 +112,13 @@ impl BadRegistrations {
     }
 
     /// Counts a failed authentication of a source at a victim.
-    pub(crate) fn auth_failure(
-        &mut self,
-        (source, victim): (IpAddr, IpAddr),
-        auth_failure: AuthFailure, facts: SourceFacts,
-        is_on: impl Fn(Rule) -> bool,
-    ) -> Option<Outcome> {
+    pub(crate) fn auth_failure(&mut self, ends: AddressPair, auth_failure: AuthFailure, facts: SourceFacts, is_on: impl Fn(Rule) -> bool) -> Option<Outcome> {
+        let (source, victim) = ends;
         let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
         let room =
             limits.minute.saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
         let striker = if facts.is_known {
-            &mut self.known_at((source, victim), facts)?.striker
+            &mut self.known_at(ends, facts)?.striker
         } else {
             self.unknown_source(source, auth_failure.strength)?
         };
@@ -187,7 +184,7 @@ impl BadRegistrations {
 
     /// Notes the user of a failed authentication of a known source. Returns the last users that it
     /// has tried.
-    pub(crate) fn note_user(&mut self, ends: (IpAddr, IpAddr), facts: SourceFacts, user: &[u8]) -> &[Text] {
+    pub(crate) fn note_user(&mut self, ends: AddressPair, facts: SourceFacts, user: &[u8]) -> &[Text] {
         let Some(Known { users, .. }) = self.known_at(ends, facts) else { return &[] };
         let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
         users.retain(|other| *other != user);
@@ -197,12 +194,8 @@ impl BadRegistrations {
     }
 
     /// Clears failed authentications as [`Striker::clear`] does. Returns whether there were any.
-    pub(crate) fn clear(
-        &mut self,
-        (source, victim): (IpAddr, IpAddr),
-        account: u32, users: u32,
-        is_registered: bool,
-    ) -> bool {
+    pub(crate) fn clear(&mut self, ends: AddressPair, account: u32, users: u32, is_registered: bool) -> bool {
+        let (source, victim) = ends;
         let mut is_cleared = false;
         let subject = Subject::of(source);
         for table in [&mut self.proven, &mut self.unproven] {
@@ -280,7 +273,8 @@ impl BadRegistrations {
 
     /// Returns the entry of a known source. A new one starts with the failed authentications that
     /// the source got as an unknown source.
-    fn known_at(&mut self, (source, victim): (IpAddr, IpAddr), facts: SourceFacts) -> Option<&mut Known> {
+    fn known_at(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut Known> {
+        let (source, victim) = ends;
         let pair = (Subject::of(source), Subject::of(victim), facts.neighbours.port == Port::Shared);
         if self.known.get(&pair).is_none() {
             let striker = self.proven.get(&pair.0).cloned().unwrap_or_default();

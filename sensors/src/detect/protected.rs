@@ -21,6 +21,7 @@ use super::{Attempt, CredentialState, Ambiguity, Name, Subject};
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
 use crate::transaction::Path;
+use crate::packet::AddressPair;
 
 /// Seconds between two reports of the same source to the firewall. Phones register again within
 /// that time.
@@ -207,7 +208,7 @@ impl Protected {
     }
 
     /// Adds a phone to the list. Returns whether it is new.
-    fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
+    fn add_phone(&mut self, ends: AddressPair, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
         let before = office.len();
         let is_new = office.add_phone(socket, name, kind, now);
@@ -220,7 +221,8 @@ impl Protected {
     }
 
     /// The entry of a source at a system, created if necessary.
-    fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: u32) -> Option<&mut Successes> {
+    fn enter(&mut self, ends: AddressPair, now: u32) -> Option<&mut Successes> {
+        let (source, victim) = ends;
         if self.held + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY {
             self.evict(now);
         }

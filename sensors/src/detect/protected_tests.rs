@@ -4,6 +4,9 @@ use super::*;
 use crate::detect::agents::AgentId;
 use crate::detect::{Masking, Realms};
 
+/// The numbers of the user and of the owner in an attempt.
+type Names = (u32, u32);
+
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
 const PATH: Path = Path { source: OFFICE, victim: VICTIM, victim_port: 5060 };
@@ -16,7 +19,8 @@ fn list() -> Protected {
     Protected::new(Key::new([1; 16]))
 }
 
-fn attempt(port: u16, (user, owner): (u32, u32)) -> Attempt {
+fn attempt(port: u16, names: Names) -> Attempt {
+    let (user, owner) = names;
     Attempt {
         kind: AttackKind::Register,
         credentials: CredentialState::Echoed,
@@ -39,7 +43,7 @@ fn attempt(port: u16, (user, owner): (u32, u32)) -> Attempt {
     }
 }
 
-fn succeed(protected: &mut Protected, port: u16, names: (u32, u32), hour: u64) {
+fn succeed(protected: &mut Protected, port: u16, names: Names, hour: u64) {
     protected.succeeded(PATH, &attempt(port, names), at(hour));
 }
 

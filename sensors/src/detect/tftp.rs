@@ -20,6 +20,12 @@ use crate::policy::Limits;
 use crate::table::{Fill, Table};
 use crate::tftp::{self, Packet};
 
+/// The client's end of a transfer and the server's.
+type Ends = (End, End);
+
+/// An address and a port.
+type End = (IpAddr, u16);
+
 /// Maximum number of sources.
 const CAPACITY: usize = 8_192;
 /// The number of file names remembered for each source.
@@ -95,13 +101,8 @@ impl TftpRule {
     }
 
     /// Handles a datagram to port 69 of a server.
-    pub(crate) fn asked(
-        &mut self,
-        (source, port): (IpAddr, u16),
-        payload: &[u8],
-        limits: &Limits,
-        now: Timestamp,
-    ) -> Option<TftpFinding> {
+    pub(crate) fn asked(&mut self, client_end: End, payload: &[u8], limits: &Limits, now: Timestamp) -> Option<TftpFinding> {
+        let (source, port) = client_end;
         let Ok(Packet::Request(request)) = tftp::parse(payload) else { return None };
         let mac = tftp::mac_of(request.name);
         let hash = self.key.hash(Purpose::Name).number(u32::from(request.is_write));
@@ -137,13 +138,8 @@ impl TftpRule {
     /// Handles a datagram between other ports, perhaps of a requested transfer. `source` is the
     /// client. Its address is proven when it acknowledges to the server's transfer port, which only
     /// the server's answer names (RFC 1350, 4).
-    pub(crate) fn transferred(
-        &mut self,
-        ((source, port), server): ((IpAddr, u16), (IpAddr, u16)),
-        is_from_source: bool, payload: &[u8],
-        limits: &Limits,
-        now: Timestamp,
-    ) -> Option<TftpFinding> {
+    pub(crate) fn transferred(&mut self, ends: Ends, is_from_source: bool, payload: &[u8], limits: &Limits, now: Timestamp) -> Option<TftpFinding> {
+        let ((source, port), server) = ends;
         let server = self.key.hash(Purpose::Name).address(server.0).number(u32::from(server.1)).finish();
         let server = (server as u32).max(1);
         let known = self.sources.get_mut(&Subject::of(source))?;

@@ -9,6 +9,7 @@ use log_format::time::Timestamp;
 use super::Subject;
 use crate::keyed::Key;
 use crate::table::{Fill, Table};
+use crate::packet::AddressPair;
 
 /// The time within which the users count.
 const WITHIN: Duration = Duration::from_secs(3_600);
@@ -75,12 +76,7 @@ impl Walks {
 
     /// Notes the victim's response that a number does not exist, with the number's country if it
     /// has one. Returns whether a trunk might still deliver such a call.
-    pub(crate) fn spares_call(
-        &mut self,
-        ends: (IpAddr, IpAddr),
-        number: u32, country: Option<u32>,
-        now: Timestamp,
-    ) -> bool {
+    pub(crate) fn spares_call(&mut self, ends: AddressPair, number: u32, country: Option<u32>, now: Timestamp) -> bool {
         let Some(walk) = self.enter(ends, now) else { return false };
         if let Some(country) = country {
             let Some(slot) = walk.countries.iter_mut().find(|known| [0, country].contains(*known)) else {
@@ -91,7 +87,8 @@ impl Walks {
         !walk.add(number)
     }
 
-    fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: Timestamp) -> Option<&mut Walk> {
+    fn enter(&mut self, ends: AddressPair, now: Timestamp) -> Option<&mut Walk> {
+        let (source, victim) = ends;
         let walk = self.table.entry((Subject::of(source), Subject::of(victim)))?;
         if now.since(walk.began) >= WITHIN {
             *walk = Walk { began: now, ..Walk::default() };

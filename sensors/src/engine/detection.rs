@@ -25,6 +25,12 @@ use crate::observation::{Finding, Note, Verdict};
 use crate::policy::Mode;
 use crate::transaction::Path;
 
+/// A note's kind and a number that identifies what it is about.
+type NoteTopic = (NoteKind, u64);
+
+/// A packet's path and its source port.
+pub(super) type SourceFlow = (Path, u16);
+
 /// An attack that cannot be dropped is reported again after half of this time.
 const REPORT_SECONDS: u64 = 3_600;
 
@@ -126,13 +132,7 @@ impl Engine {
 
     /// Handles a detection. It is delayed if the source may be a gateway that is starting up.
     #[cold]
-    pub(super) fn handle_detection(
-        &mut self,
-        flow: (Path, u16),
-        detection: Detection,
-        mut seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn handle_detection(&mut self, flow: SourceFlow, detection: Detection, mut seen: PacketContext, findings: &mut Vec<Finding>) {
         if detection.rule == Rule::Enumeration {
             if self.may_be_removed_accounts(flow.0, &detection, seen) {
                 return self.await_success(flow, detection, seen, findings);
@@ -143,13 +143,8 @@ impl Engine {
     }
 
     /// Handles a detection at once, according to the rule's mode.
-    pub(super) fn apply_without_waiting(
-        &mut self,
-        (path, source_port): (Path, u16),
-        detection: Detection,
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn apply_without_waiting(&mut self, flow: SourceFlow, detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+        let (path, source_port) = flow;
         match self.prepared.policy.mode_for(detection.rule, path.victim) {
             Mode::Off => return,
             Mode::Observe => {
@@ -168,18 +163,13 @@ impl Engine {
     }
 
     /// Turns a detection into a verdict or a note, depending on what is known about the source.
-    pub(super) fn apply_detection(
-        &mut self,
-        (path, source_port): (Path, u16),
-        mut detection: Detection,
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn apply_detection(&mut self, flow: SourceFlow, mut detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+        let (path, source_port) = flow;
         match self.consequence(path, source_port, &detection, seen) {
             Consequence::Verdict(scope) => detection.scope = scope,
             Consequence::Note(kind) => {
                 let about = (kind, detection.rule as u64);
-                return self.note((path, source_port), about, &detection, seen, findings);
+                return self.note(flow, about, &detection, seen, findings);
             }
             Consequence::Nothing => return,
         }
@@ -200,11 +190,11 @@ impl Engine {
         }
         let wider = self.port_closed(path, &detection, seen);
         let verdict =
-            Verdict { spared, ..self.verdict((path, source_port), detection, sanction, seconds, seen) };
+            Verdict { spared, ..self.verdict(flow, detection, sanction, seconds, seen) };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
         if let Some(wider) = wider {
-            self.apply_detection((path, source_port), wider, seen, findings);
+            self.apply_detection(flow, wider, seen, findings);
         }
     }
 
@@ -256,13 +246,8 @@ impl Engine {
         self.protected.close(path, port, seen.now).then_some(wider)
     }
 
-    pub(super) fn verdict(
-        &self,
-        (path, source_port): (Path, u16),
-        detection: Detection,
-        sanction: Sanction, seconds: u64,
-        seen: PacketContext,
-    ) -> Verdict {
+    pub(super) fn verdict(&self, flow: SourceFlow, detection: Detection, sanction: Sanction, seconds: u64, seen: PacketContext) -> Verdict {
+        let (path, source_port) = flow;
         let Detection { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
             detection;
         Verdict {
@@ -293,13 +278,9 @@ impl Engine {
 
     /// Reports something without blocking, once an hour for each source and topic.
     #[cold]
-    pub(super) fn note(
-        &mut self,
-        (path, source_port): (Path, u16),
-        (kind, about): (NoteKind, u64),
-        detection: &Detection, seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn note(&mut self, flow: SourceFlow, topic: NoteTopic, detection: &Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+        let (path, source_port) = flow;
+        let (kind, about) = topic;
         let is_of_victim = matches!(
             kind,
             NoteKind::VictimSilent

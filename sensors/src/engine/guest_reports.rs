@@ -22,6 +22,9 @@ use crate::signalling::{Hop, Transport};
 use crate::streams::Segment;
 use crate::table::{Fill, Table};
 
+/// A client's address and port.
+type ClientEnd = (IpAddr, u16);
+
 /// The maximum number of connections that are remembered, closed ones included. They take about 3
 /// MiB.
 const MAX_CLIENTS: usize = 32_768;
@@ -52,12 +55,8 @@ impl TlsClients {
 
     /// The address and port to which this client has lately been connected, if the address is one
     /// of `addresses`. The address that the server has reported is tried first.
-    fn server_of(
-        &self,
-        (client, port): (IpAddr, u16),
-        reported: IpAddr, addresses: &[IpAddr],
-        now: Timestamp,
-    ) -> Option<SocketAddr> {
+    fn server_of(&self, client_end: ClientEnd, reported: IpAddr, addresses: &[IpAddr], now: Timestamp) -> Option<SocketAddr> {
+        let (client, port) = client_end;
         let preferred = addresses.iter().filter(|address| **address == reported);
         preferred.chain(addresses).find_map(|&server| {
             let known = self.0.get(&(server, client, port))?;

@@ -8,7 +8,7 @@ use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Rule, Sanc
 use log_format::time::Timestamp;
 use sip::Message;
 
-use super::detection::Detection;
+use super::detection::{Detection, SourceFlow};
 use super::{Engine, PacketContext, CapturedMessage};
 use crate::detect::office::Port;
 use crate::detect::protected::{Neighbours, TRUNK_PORTS};
@@ -85,7 +85,8 @@ impl Engine {
     }
 
     /// Returns what is known about a port of the source and the other phones at its address.
-    pub(super) fn neighbours(&self, (path, port): (Path, u16), seen: PacketContext) -> Neighbours {
+    pub(super) fn neighbours(&self, flow: SourceFlow, seen: PacketContext) -> Neighbours {
+        let (path, port) = flow;
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
             && self.prepared.sip.has(port)
@@ -286,13 +287,7 @@ impl Engine {
 
     /// Reports once an hour that many sources attack a system. No source is blocked for this alone.
     #[cold]
-    pub(super) fn alarm(
-        &mut self,
-        flow: (Path, u16),
-        detection: &Detection,
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn alarm(&mut self, flow: SourceFlow, detection: &Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
         if self.prepared.policy.is_on_for(detection.rule, flow.0.victim) {
             let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
             self.note(flow, about, detection, seen, findings);

@@ -20,6 +20,7 @@ use crate::policy::{Mode, Policy};
 use crate::proof::FilterSize;
 use crate::table::Table;
 use crate::transaction::Path;
+use crate::packet::AddressPair;
 
 /// The maximum number of remembered verdicts, and of servers whose verdicts are rate-limited.
 const MAX_REPORTED: usize = 16_384;
@@ -187,7 +188,8 @@ impl Engine {
     }
 
     /// Notes that a server has forged a packet from the first address to the second.
-    pub(super) fn note_forged_neighbour(&mut self, (source, victim): (IpAddr, IpAddr), now: Timestamp) {
+    pub(super) fn note_forged_neighbour(&mut self, ends: AddressPair, now: Timestamp) {
+        let (source, victim) = ends;
         if let Some(neighbours) = &mut self.neighbours
             && self.servers.are_neighbours(source, victim)
         {

@@ -3,7 +3,7 @@
 
 use log_format::event::{AttackKind, NoteKind, Rule, Text};
 
-use super::detection::Detection;
+use super::detection::{Detection, SourceFlow};
 use super::prepared::Origin;
 use super::{Engine, PacketContext};
 use crate::detect::dns_flood::Flow;
@@ -45,13 +45,8 @@ impl Engine {
 
     /// Handles another protocol on a SIP port over TCP.
     #[cold]
-    pub(super) fn not_sip(
-        &mut self,
-        (path, port): (Path, u16),
-        line: &[u8], is_proven: bool,
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn not_sip(&mut self, flow: SourceFlow, line: &[u8], is_proven: bool, seen: PacketContext, findings: &mut Vec<Finding>) {
+        let (path, port) = flow;
         self.statistics.not_sip += 1;
         if self.is_exempt(path) {
             return;
@@ -106,13 +101,8 @@ impl Engine {
     }
 
     /// Counts an offence of a source, and raises a detection if it reaches the limit.
-    pub(super) fn count_violation(
-        &mut self,
-        (path, port): (Path, u16),
-        count: Count, limit: Limit, seen: PacketContext,
-        detection: impl FnOnce(u32) -> Detection,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn count_violation(&mut self, flow: SourceFlow, count: Count, limit: Limit, seen: PacketContext, detection: impl FnOnce(u32) -> Detection, findings: &mut Vec<Finding>) {
+        let (path, port) = flow;
         let source = self.sources.enter(path.source, seen.now);
         if let Some(count) = source.and_then(|source| source.count_violation(count, 1, limit, seen.now)) {
             self.handle_detection((path, port), detection(count), seen, findings);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use log_format::event::{AttackKind, Rule};
 use log_format::time::Timestamp;
 
-use super::detection::Detection;
+use super::detection::{Detection, SourceFlow};
 use super::{Engine, PacketContext};
 use crate::detect::budgets::LENIENCE;
 use crate::detect::probes::{COMES_BACK, Monitoring};
@@ -70,13 +70,7 @@ impl Waiting {
 impl Engine {
     /// Applies the detection unless, soon after the source's last failure, another account works
     /// from its address or its port.
-    pub(super) fn await_success(
-        &mut self,
-        flow: (Path, u16),
-        detection: Detection,
-        seen: PacketContext,
-        findings: &mut Vec<Finding>,
-    ) {
+    pub(super) fn await_success(&mut self, flow: SourceFlow, detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
         let neighbours = self.neighbours(flow, seen);
         let mut pending = PendingDetection { due: seen.now.after(SUCCESS_WAIT), flow, detection, seen, neighbours };
         let waiting = &mut self.waiting.for_success;
@@ -121,7 +115,7 @@ impl Engine {
     }
 
     /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is.
-    pub(super) fn may_be_monitoring(&mut self, flow: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
+    pub(super) fn may_be_monitoring(&mut self, flow: SourceFlow, detection: &Detection, seen: PacketContext) -> bool {
         let Some(source) = self.sources.get(flow.0.source) else { return false };
         if !self.prepared.policy.limits.spares_monitoring { return false; }
         match source.monitoring() {

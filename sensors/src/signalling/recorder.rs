@@ -15,6 +15,9 @@ use crate::keyed::{Key, Purpose};
 use crate::service::reader::is_relayed;
 use crate::table::Table;
 
+/// The addresses of a system and its peer, and the hash under which their messages are held.
+type HeldKey = (Pair, u64);
+
 /// The budgets of one system in messages per second: for calls, and for all others. A long message
 /// counts as several.
 const BUDGETS: [usize; 2] = [2_000, 1_000];
@@ -151,7 +154,7 @@ impl Recorder {
         }
     }
 
-    fn hold(&mut self, id: (Pair, u64), message: &Message<'_>, bytes: &[u8], hop: Hop, now: Timestamp) {
+    fn hold(&mut self, id: HeldKey, message: &Message<'_>, bytes: &[u8], hop: Hop, now: Timestamp) {
         if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
             self.held.insert(id, Held::default());
         }
@@ -178,7 +181,7 @@ impl Recorder {
         }
     }
 
-    fn release(&mut self, id: (Pair, u64), now: Timestamp, is_unknown_source: bool) {
+    fn release(&mut self, id: HeldKey, now: Timestamp, is_unknown_source: bool) {
         for (hop, bytes) in self.held.remove(&id).into_iter().flat_map(|held| held.messages) {
             if let Some(signal) = Signal::read(&bytes, hop)
                 && self.spend(hop, signal.method.as_bytes(), &bytes, now)

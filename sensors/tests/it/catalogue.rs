@@ -9,13 +9,16 @@ use sip::builder::{Request, Response};
 
 use crate::wire::{PASSWORD, PBX, Registrar, Wire, challenged, phone};
 
+/// The address that a request goes to and the user that it names.
+type Callee<'a> = (SocketAddrV4, &'a str);
+
 const ATTACKER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 66), 5060);
 
 pub(crate) fn wire() -> Wire {
     Wire::new(Policy::default())
 }
 
-pub(crate) fn request(method: &str, from: SocketAddrV4, to: (SocketAddrV4, &str), number: u64) -> Request {
+pub(crate) fn request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Request {
     let (to, user) = to;
     Request::new(method, &format!("sip:{user}@{}", to.ip()))
         .header("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK-{number};rport"))
@@ -25,7 +28,7 @@ pub(crate) fn request(method: &str, from: SocketAddrV4, to: (SocketAddrV4, &str)
 }
 
 /// A request outside a dialog.
-pub(crate) fn first(method: &str, from: SocketAddrV4, to: (SocketAddrV4, &str), number: u64) -> Vec<u8> {
+pub(crate) fn first(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Vec<u8> {
     request(method, from, to, number).header("To", format!("<sip:{}@{}>", to.1, to.0.ip())).build()
 }
 

@@ -5,18 +5,21 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Finding, Frame, LinkType, Mode, Policy, Verdict};
 use sip::builder::Request;
 
+/// A segment's sequence number and its acknowledgement number.
+type SequenceNumbers = (u32, u32);
+
+/// The address and port of the sender, and those of the receiver.
+type Ends = (([u8; 4], u16), ([u8; 4], u16));
+
 const SCANNER: ([u8; 4], u16) = ([203, 0, 113, 7], 40_000);
 const PBX: ([u8; 4], u16) = ([198, 51, 100, 10], 5060);
 pub(crate) const SYN: u8 = 0x02;
 pub(crate) const ACK: u8 = 0x10;
 
 /// An IPv4 packet with a TCP segment.
-pub(crate) fn packet(
-    (from, to): (([u8; 4], u16), ([u8; 4], u16)),
-    (sequence, acknowledged): (u32, u32),
-    flags: u8,
-    payload: &[u8],
-) -> Vec<u8> {
+pub(crate) fn packet(ends: Ends, numbers: SequenceNumbers, flags: u8, payload: &[u8]) -> Vec<u8> {
+    let (from, to) = ends;
+    let (sequence, acknowledged) = numbers;
     let length = u16::try_from(40 + payload.len()).unwrap().to_be_bytes();
     let mut bytes = vec![0x45, 0, length[0], length[1], 0, 1, 0x40, 0, 64, 6, 0, 0];
     bytes.extend_from_slice(&[from.0, to.0].concat());

@@ -11,6 +11,9 @@ use sip::builder::{Request, Response};
 use sip::digest::{self, Answer};
 use sip::{Challenge, Message};
 
+/// The sender and the receiver.
+pub(crate) type Ends = (SocketAddrV4, SocketAddrV4);
+
 pub(crate) const PBX: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 10), 5060);
 pub(crate) const PASSWORD: &str = "right";
 
@@ -145,12 +148,8 @@ impl Wire {
 
     /// Reports a message over TLS with this timestamp. The report is encoded and parsed like a
     /// received one.
-    pub(crate) fn report_tls(
-        &mut self,
-        at: Option<Timestamp>,
-        (from, to): (SocketAddrV4, SocketAddrV4),
-        payload: &[u8],
-    ) {
+    pub(crate) fn report_tls(&mut self, at: Option<Timestamp>, ends: Ends, payload: &[u8]) {
+        let (from, to) = ends;
         let report = Report {
             source: (*from.ip()).into(),
             source_port: from.port(),

@@ -26,6 +26,9 @@ use self::link::Link;
 pub use self::renewal::Window;
 use super::Fetcher;
 
+/// The key ID and the key of an external account.
+type ExternalCredentials = (String, String);
+
 /// How the CA is polled until it has validated the challenges, and until it has issued the
 /// certificate.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
@@ -65,7 +68,7 @@ pub struct Issued {
     pub pem: String,
     /// The serial number, in hexadecimal.
     pub serial: String,
-    /// The end of two thirds of the certificate's lifetime.
+    /// When to renew the certificate: after two thirds of its lifetime.
     pub renew_at: Timestamp,
     pub expires_at: Timestamp,
 }
@@ -148,7 +151,7 @@ impl AcmeClient {
         }
     }
 
-    /// Orders one certificate for these names, in place of the `former` one.
+    /// Orders one certificate for these names, to replace the `former` one.
     pub async fn order(
         &self,
         account_key: &[u8],
@@ -245,7 +248,8 @@ pub fn first_certificate(pem: &[u8]) -> anyhow::Result<Vec<u8>> {
 
 /// Decodes the key of an external account. CAs show it in either alphabet of Base64, with or
 /// without padding.
-fn external_account((id, key): &(String, String)) -> anyhow::Result<ExternalAccountKey> {
+fn external_account(credentials: &ExternalCredentials) -> anyhow::Result<ExternalAccountKey> {
+    let (id, key) = credentials;
     let key = URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
     let key = key.ok().filter(|key| !key.is_empty());
     let key =

@@ -9,7 +9,7 @@ use plumbing::netlink::{Attributes, Body, Malformed, Message, Messages};
 use super::flows::Tracked;
 use super::parse::attributes_of;
 use super::sets::SetId;
-use super::wire::{Answer, ElementStep, Encoder, TableRef, Step, Verb, attribute};
+use super::wire::{ElementKey, Answer, ElementStep, Encoder, TableRef, Step, Verb, attribute};
 
 /// `NETLINK_NETFILTER`
 pub(super) const PROTOCOL: isize = 12;
@@ -50,13 +50,13 @@ pub enum NetlinkError {
     /// The kernel refused the request.
     #[error("kernel refused")]
     Refused(#[source] io::Error),
-    /// The kernel's answer makes no sense.
+    /// The kernel's reply cannot be parsed.
     #[error("read netlink answer")]
     Malformed(#[from] Malformed),
     /// The kernel did not answer.
     #[error("no answer from the kernel")]
     Silent,
-    /// Others change the rules faster than they can be read.
+    /// Other programs change the rules faster than they can be read.
     #[error("rules change faster than they can be listed")]
     Restless,
 }
@@ -89,7 +89,7 @@ pub(super) enum Reply {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
     Whole,
-    /// Something changed meanwhile.
+    /// The listing was interrupted by a concurrent change.
     Interrupted,
 }
 
@@ -121,7 +121,7 @@ impl Netlink {
         })
     }
 
-    /// Changes sets in one transaction: all of it, or nothing.
+    /// Changes sets in one atomic transaction.
     pub(super) fn transact(
         &mut self,
         table_ref: TableRef<'_>,
@@ -140,11 +140,11 @@ impl Netlink {
             Err(NetlinkError::Send(error)) if error.raw_os_error() == Some(errno::TOO_LONG) => {
                 Ok(Reply::Overflow)
             }
-            sent => sent.and_then(|()| self.verdict(first, steps.len())),
+            sent => sent.and_then(|()| self.read_transaction_reply(first, steps.len())),
         }
     }
 
-    /// Like [`Self::transact`], for many single addresses of each set. They must fit into one
+    /// Changes many single addresses of each set in one atomic transaction. They must fit into one
     /// message, whose attributes hold 64 KiB.
     pub(super) fn transact_many(
         &mut self,
@@ -160,7 +160,7 @@ impl Netlink {
             self.request.addresses(table_ref, *set, *step, addresses, sequence);
         }
         self.end_batch()?;
-        self.verdict(first, steps.len())
+        self.read_transaction_reply(first, steps.len())
     }
 
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) -> Result<(), NetlinkError> {
@@ -168,7 +168,7 @@ impl Netlink {
         let sequence = self.next_sequence();
         self.request.delete_table(table_ref, sequence);
         self.end_batch()?;
-        match self.verdict(first, 1)? {
+        match self.read_transaction_reply(first, 1)? {
             Reply::Committed => Ok(()),
             Reply::Refused(reasons) => {
                 Err(reasons.first().map_or(NetlinkError::Silent, |(_, number)| refused(*number)))
@@ -177,11 +177,11 @@ impl Netlink {
         }
     }
 
-    /// How often other programs have changed the rules of the namespace, up to a constant: the same
-    /// number twice means that none did in between.
+    /// A counter of other programs' changes to the namespace's rules. Only differences matter: the
+    /// same value twice means that there was no change in between.
     pub(super) fn foreign_changes(&mut self) -> Result<u32, NetlinkError> {
         let mut generation = None;
-        self.ask(|request, sequence| request.get_generation(sequence), &mut |attributes| {
+        self.send_request(|request, sequence| request.get_generation(sequence), &mut |attributes| {
             generation = attributes.number(attribute::GENERATION)
         })?;
         let generation = generation.ok_or(NetlinkError::Silent)?;
@@ -200,7 +200,7 @@ impl Netlink {
         mut read: impl FnMut(Attributes<'_>) -> T,
     ) -> Result<Option<T>, NetlinkError> {
         let mut found = None;
-        let asked = self.ask(|request, sequence| request.get_table(table_ref, sequence), &mut |attributes| {
+        let asked = self.send_request(|request, sequence| request.get_table(table_ref, sequence), &mut |attributes| {
             found = Some(read(attributes))
         });
         match asked {
@@ -211,15 +211,15 @@ impl Netlink {
     }
 
     /// Whether a set of single addresses has this one.
-    pub(super) fn has(&mut self, table_ref: TableRef<'_>, element: (SetId, u128)) -> Result<bool, NetlinkError> {
-        match self.ask(|request, sequence| request.get_element(table_ref, element, sequence), &mut |_| {}) {
+    pub(super) fn has(&mut self, table_ref: TableRef<'_>, element: ElementKey) -> Result<bool, NetlinkError> {
+        match self.send_request(|request, sequence| request.get_element(table_ref, element, sequence), &mut |_| {}) {
             Ok(_) => Ok(true),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
         }
     }
 
-    /// Lists what a table has of a kind. A table that is not there has nothing.
+    /// Lists a table's objects of one kind, such as chains. A missing table gives an empty list.
     pub(super) fn list<T>(
         &mut self,
         verb: Verb,
@@ -232,7 +232,7 @@ impl Netlink {
         )
     }
 
-    /// Lists the elements of a set. A set that is not there has none.
+    /// Lists the elements of a set. A missing set gives an empty list.
     pub(super) fn elements<T, I: Iterator<Item = T>>(
         &mut self,
         table_ref: TableRef<'_>,
@@ -246,8 +246,8 @@ where {
         )
     }
 
-    /// The entries of connection tracking that are wanted. Where the kernel tracks nothing there
-    /// are none.
+    /// Lists the wanted conntrack entries. The list is empty if the kernel does not track
+    /// connections.
     pub(super) fn flows(
         &mut self,
         mut read: impl FnMut(Attributes<'_>) -> Option<Tracked>,
@@ -255,9 +255,9 @@ where {
         self.listing(Encoder::dump_flows, |attributes, found| found.extend(read(attributes)))
     }
 
-    /// Has connection tracking forget a connection.
+    /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &Tracked) -> Result<(), NetlinkError> {
-        self.ask(|request, sequence| request.delete_flow(flow, sequence), &mut |_| {}).map(drop)
+        self.send_request(|request, sequence| request.delete_flow(flow, sequence), &mut |_| {}).map(drop)
     }
 
     /// Repeats a listing until nothing has changed while the kernel listed.
@@ -268,7 +268,7 @@ where {
     ) -> Result<Vec<T>, NetlinkError> {
         for _ in 0..MAX_LISTINGS {
             let mut found = Vec::new();
-            match self.ask(&write, &mut |attributes| collect(attributes, &mut found)) {
+            match self.send_request(&write, &mut |attributes| collect(attributes, &mut found)) {
                 Ok(Ending::Whole) => return Ok(found),
                 Ok(Ending::Interrupted) => {}
                 Err(error) if error.is_not_found() => return Ok(Vec::new()),
@@ -279,7 +279,7 @@ where {
     }
 
     /// Sends a request and reads its answers to the end.
-    fn ask(
+    fn send_request(
         &mut self,
         write: impl FnOnce(&mut Encoder, u32),
         each: &mut dyn FnMut(Attributes<'_>),
@@ -327,7 +327,7 @@ where {
 
     /// Reads the kernel's answer to a transaction whose messages follow the sequence number
     /// `first`.
-    fn verdict(&mut self, first: u32, steps: usize) -> Result<Reply, NetlinkError> {
+    fn read_transaction_reply(&mut self, first: u32, steps: usize) -> Result<Reply, NetlinkError> {
         let mut acknowledged = false;
         let mut reasons = Vec::new();
         loop {
@@ -378,7 +378,7 @@ where {
         }
     }
 
-    /// Receives one datagram; `false`: there is none.
+    /// Receives one datagram. Returns false if none is waiting.
     fn receive(&mut self) -> Result<bool, NetlinkError> {
         loop {
             self.answer.clear();

@@ -14,6 +14,9 @@ use super::layout::TableFamily;
 use super::ranges::{Range, Side, Single};
 use super::sets::{Family, Holds, SetId};
 
+/// A set and the value to look up in it.
+pub(super) type ElementKey = (SetId, u128);
+
 /// Bytes of an nfgenmsg.
 pub(super) const GENERIC_BYTES: usize = 4;
 
@@ -68,7 +71,7 @@ impl Verb {
     }
 }
 
-/// Attribute types, by the message or attribute that they stand in.
+/// Attribute types, grouped by the message or attribute that contains them.
 pub(super) mod attribute {
     /// `NFTA_TABLE_NAME`, `NFTA_CHAIN_TABLE`, `NFTA_RULE_TABLE`, `NFTA_SET_TABLE`,
     /// `NFTA_SET_ELEM_LIST_TABLE`, `NFTA_OBJ_TABLE`
@@ -154,7 +157,6 @@ const COUNTER_OBJECT: u32 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TableRef<'a> {
     pub(super) family: TableFamily,
-    /// The table's name.
     pub(super) table: &'a str,
 }
 
@@ -163,7 +165,7 @@ pub(super) struct TableRef<'a> {
 pub(super) enum Step {
     /// Add the element; refused if it is present.
     Add {
-        /// When the kernel forgets it again.
+        /// The element's timeout; `None` if it is permanent.
         timeout: Option<Duration>,
     },
     /// Add the element without a timeout, unless it is present.
@@ -184,12 +186,10 @@ impl Step {
     }
 }
 
-/// What the kernel answers to a message that it accepted.
+/// The reply that is requested for a message that the kernel accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
-    /// Nothing.
     None,
-    /// An acknowledgement.
     Acknowledge,
 }
 
@@ -214,7 +214,7 @@ impl Encoder {
         self.writer.bytes()
     }
 
-    /// Forgets what was written and keeps the memory.
+    /// Empties the buffer and keeps its allocation.
     pub(super) fn clear(&mut self) {
         self.writer.clear();
     }
@@ -253,7 +253,7 @@ impl Encoder {
         self.writer.end_message(begun);
     }
 
-    /// One change of a set, within a transaction.
+    /// Encodes one change of a set, within a transaction.
     pub(super) fn element(&mut self, table_ref: TableRef<'_>, change: ElementStep, sequence: u32, answer: Answer) {
         let (verb, flags, timeout) = change.step.message();
         let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | flags | flag(answer), sequence);
@@ -321,7 +321,8 @@ impl Encoder {
     }
 
     /// Asks for one element of a set.
-    pub(super) fn get_element(&mut self, table_ref: TableRef<'_>, (set, at): (SetId, u128), sequence: u32) {
+    pub(super) fn get_element(&mut self, table_ref: TableRef<'_>, element_key: ElementKey, sequence: u32) {
+        let (set, at) = element_key;
         let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
@@ -332,14 +333,14 @@ impl Encoder {
         self.writer.end_message(begun);
     }
 
-    /// Asks for everything that connection tracking remembers.
+    /// Requests all conntrack entries.
     pub(super) fn dump_flows(&mut self, sequence: u32) {
         let begun = self.writer.begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(0, 0);
         self.writer.end_message(begun);
     }
 
-    /// Has connection tracking forget a connection.
+    /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &Tracked, sequence: u32) {
         let begun = self.writer.begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(if flow.source.is_ipv4() { AF_INET } else { AF_INET6 }, 0);
@@ -383,7 +384,7 @@ impl Encoder {
         self.writer.end_attribute(element);
     }
 
-    /// The nfgenmsg of a message.
+    /// Writes the `nfgenmsg` header of a message.
     fn generic(&mut self, family: u8, resource: u16) {
         self.writer.extend(&[family, 0]);
         self.writer.extend(&resource.to_be_bytes());

@@ -19,6 +19,9 @@ use serde::Serialize;
 use super::measurement::{self, processor_time, rounded};
 use super::sensors::{SECRET, as_number};
 
+/// An address and a port.
+pub(super) type End = (Ipv4Addr, u16);
+
 /// The target of the flood.
 pub(super) const PBX: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 10);
 const SIP: u16 = 5060;
@@ -30,7 +33,7 @@ const ATTACKERS: u32 = 300;
 const PAUSE: u64 = RATE * 4;
 /// One of this many forged registrations is challenged: 5,000 per second.
 const CHALLENGED: u64 = 40;
-/// The first forged address, 11.0.0.0: twelve million more end below 12.0.0.0.
+/// The first forged address, 11.0.0.0. Twelve million addresses from there stay below 12.0.0.0.
 const FORGED: u32 = 0x0b00_0000;
 /// The first attacker, 203.0.114.0, in a range with space for three hundred.
 const REAL: u32 = 0xcb00_7200;
@@ -180,7 +183,7 @@ impl Flood {
     }
 
     /// Passes the text to the engine as a datagram.
-    fn send(&mut self, source: (Ipv4Addr, u16), target: (Ipv4Addr, u16), at: u64, outcome: &mut Outcome) {
+    fn send(&mut self, source: End, target: End, at: u64, outcome: &mut Outcome) {
         self.frame.clear();
         udp(source, target, &self.text, &mut self.frame);
         outcome.messages += 1;
@@ -213,9 +216,9 @@ impl Outcome {
     }
 }
 
-/// A datagram in an IPv4 packet in an Ethernet frame. Checksums are left out: no sensor may count
-/// on them.
-pub(super) fn udp(source: (Ipv4Addr, u16), target: (Ipv4Addr, u16), payload: &[u8], frame: &mut Vec<u8>) {
+/// Builds a datagram in an IPv4 packet in an Ethernet frame. Checksums are left out, since no
+/// sensor may rely on them.
+pub(super) fn udp(source: End, target: End, payload: &[u8], frame: &mut Vec<u8>) {
     let length = |headers: usize| u16::try_from(payload.len() + headers).unwrap_or(u16::MAX).to_be_bytes();
     frame.extend_from_slice(&[2, 0, 0, 0, 0, 2, 2, 0, 0, 0, 0, 1, 8, 0]);
     frame.extend_from_slice(&[0x45, 0]);

@@ -12,7 +12,7 @@ use sensors::{Engine, Fill, Finding, Frame, LinkType, Policy};
 use serde::{Serialize, Serializer};
 
 use super::measurement::{self, rounded};
-use super::flood::{PBX, memory, udp};
+use super::flood::{End, PBX, memory, udp};
 use super::sensors::{SECRET, as_number};
 
 const SIP: u16 = 5060;
@@ -20,7 +20,7 @@ const SIP: u16 = 5060;
 const UNSEEN: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 11);
 /// A victim whose answers the sensor does not see.
 const UNHEARD: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 12);
-/// A victim that few sources ask.
+/// A victim that gets requests from few sources.
 const UNFLOODED: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 13);
 /// The MAC address of a guest of the watched bridge.
 const GUEST: [u8; 6] = [2, 0, 0, 0, 0, 3];
@@ -34,18 +34,18 @@ const REPORT_INTERVAL: Duration = Duration::from_micros(2_200);
 /// Guesses kept per unknown source, and per known source.
 const GUESSES: u32 = 30;
 const GUESSES_FROM_KNOWN_SOURCE: u32 = 60;
-/// Accounts whose guesses are counted apart, and phones of an address when both their limits are
-/// reached.
+/// The accounts whose guesses are counted separately, and the phones per address when both limits
+/// on phones are reached.
 const ACCOUNTS: u32 = 9;
 const PHONES: u32 = 4;
 /// Challenges that fill both generations of the proof filter.
 const CHALLENGES: u32 = 1_900_000;
 /// Files per source: as many as the sensor distinguishes.
 const FILES: u32 = 16;
-/// Bytes of a part of a message over TCP: its share of the bytes that connections may hold
-/// together, acknowledged or not.
+/// Bytes of a partial message over TCP: one connection's share of the bytes that all connections
+/// may buffer, acknowledged or not.
 const PART: usize = 512;
-/// Bytes of a fragment: the bound on all of them, shared among as many as may be under way.
+/// Bytes of a fragment: the limit for all fragments, divided by the number that may be pending.
 const FRAGMENT: usize = 4_096;
 
 #[derive(Serialize)]
@@ -108,8 +108,8 @@ impl Crowd {
         Self { engine, frames: 0, now, pace: PACE, tcp_port: SIP, frame: Vec::new(), findings: Vec::new() }
     }
 
-    /// Sends a share of all sources, which do everything that the sensor remembers. What it
-    /// remembers only for seconds is sent last.
+    /// Sends the traffic of a share of all sources, which do everything that the sensor remembers.
+    /// What the sensor remembers only for seconds is sent last.
     fn come(&mut self, share: u32) {
         let many = |held: u32| (held + SURPLUS) / share;
         for number in 0..many(8_192) {
@@ -260,8 +260,7 @@ impl Crowd {
         }
     }
 
-    /// A call without credentials that is taken, and acknowledged with the tag that came with the
-    /// answer.
+    /// A call without credentials that is accepted, and acknowledged with the tag from the answer.
     fn call_and_be_answered(&mut self, number: u32) {
         let within = |text: String| text.replace(">\r\nCall-ID", ">;tag=taken\r\nCall-ID");
         let dialog = self.dialog(address(41, number), "INVITE", "1000");
@@ -371,7 +370,7 @@ impl Crowd {
         self.show();
     }
 
-    /// Credentials without an answer.
+    /// Sends credentials that get no answer.
     fn sign_and_wait(&mut self, number: u32) {
         let dialog = self.dialog(address(38, number), "REGISTER", "waiting");
         self.ask(&dialog, &credentials("waiting", 1));
@@ -418,7 +417,7 @@ impl Crowd {
         self.datagram((PBX, SIP), (dialog.source, SIP), text.as_bytes());
     }
 
-    fn datagram(&mut self, source: (Ipv4Addr, u16), target: (Ipv4Addr, u16), payload: &[u8]) {
+    fn datagram(&mut self, source: End, target: End, payload: &[u8]) {
         self.frame.clear();
         udp(source, target, payload, &mut self.frame);
         self.show();
@@ -440,7 +439,8 @@ impl Crowd {
         header.extend(data);
         self.frame.clear();
         udp((source, ports.0), (target, ports.1), &header, &mut self.frame);
-        // The ports are where a datagram has them, too; its length and checksum are not there.
+        // A TCP header has its ports at the same offsets as UDP, so only UDP's length and checksum
+        // are removed.
         self.frame.drain(ETHERNET + IPV4 + 4..ETHERNET + IPV4 + 8);
         let length = u16::try_from(self.frame.len() - ETHERNET).unwrap_or(u16::MAX).to_be_bytes();
         for (place, byte) in [(2, length[0]), (3, length[1]), (9, TCP)] {

@@ -114,12 +114,8 @@ impl Ledger {
     }
 
     /// The leg that has used this stream's addresses between two times.
-    fn leg_index_of(
-        &self,
-        Ports(ports, addresses): &Ports<'_>,
-        id: &StreamId, is_inbound: bool,
-        (from, until): (Timestamp, Timestamp),
-    ) -> Option<LegIndex> {
+    fn leg_index_of(&self, Ports(ports, addresses): &Ports<'_>, id: &StreamId, is_inbound: bool, span: Span) -> Option<LegIndex> {
+        let (from, until) = span;
         let (near, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
         let fitting = ports.get(&near.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|leg_index| {
             let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
@@ -143,7 +139,8 @@ impl Ledger {
     }
 
     /// A leg, whose call has been active at this time.
-    fn leg(&mut self, (number, position): LegIndex, at: Timestamp) -> Option<&mut Leg> {
+    fn leg(&mut self, leg_index: LegIndex, at: Timestamp) -> Option<&mut Leg> {
+        let (number, position) = leg_index;
         let call = self.calls.get_mut(&number)?;
         call.active = call.active.max(at);
         call.legs.get_mut(position)

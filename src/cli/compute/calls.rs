@@ -238,11 +238,8 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
 
 /// Passes the calls to a callback page by page, the newest first. Returns the other fields of the
 /// last page.
-fn each_page(
-    (host, system): Scope<'_>,
-    options: &ListOptions,
-    mut take: impl FnMut(&[Received<CallRecord>]),
-) -> Result<CallList, Failure> {
+fn each_page(scope: Scope<'_>, options: &ListOptions, mut take: impl FnMut(&[Received<CallRecord>])) -> Result<CallList, Failure> {
+    let (host, system) = scope;
     let usual_limit = if options.format == ListFormat::Text { 50 } else { 10_000 };
     let mut left = options.limit.unwrap_or(usual_limit) as usize;
     let since = options.since.map(when::exact);
@@ -293,10 +290,8 @@ fn table_with_systems() -> Table<CallRecord, 11> {
     Table { headings: before("SYSTEM", CALL_TABLE.headings), row, empty: CALL_TABLE.empty }
 }
 
-pub(super) fn quality(
-    (host, system): Scope<'_>,
-    QualityOptions { step, format }: &QualityOptions,
-) -> Result<(), Failure> {
+pub(super) fn quality(scope: Scope<'_>, QualityOptions { step, format }: &QualityOptions) -> Result<(), Failure> {
+    let (host, system) = scope;
     let CallQuality { series, gaps } =
         get(host, &format!("/calls/quality?{}", query_string(&[system, ("step", Some(step))])))?;
     QUALITY_TABLE.print(&Vec::from_iter(series.into_iter().map(Received::from)), *format);

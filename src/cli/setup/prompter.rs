@@ -46,13 +46,8 @@ impl Prompter {
         self != Self::Silent && option.is_none()
     }
 
-    pub(super) fn answer<T>(
-        self,
-        (name, value): Flag<'_>,
-        question: &str,
-        usual: &str,
-        read: impl Fn(&str) -> Result<T, String>,
-    ) -> Result<T, Failure> {
+    pub(super) fn answer<T>(self, flag: Flag<'_>, question: &str, usual: &str, read: impl Fn(&str) -> Result<T, String>) -> Result<T, Failure> {
+        let (name, value) = flag;
         if self.asks(value) {
             return ask(question, usual, read);
         }

@@ -134,7 +134,8 @@ impl Cgroup {
         self.read(file).trim().parse().ok()
     }
 
-    fn write(&self, (file, value): &Setting) -> Result<(), Problem> {
+    fn write(&self, setting: &Setting) -> Result<(), Problem> {
+        let (file, value) = setting;
         fs::write(self.folder.join(file), value)
             .failed_to(format_args!("set the container's {file} to {value}"))?;
         held(&WRITTEN_FILES).insert(file);

@@ -122,7 +122,7 @@ fn provide_clsact(port: u32) -> io::Result<()> {
 }
 
 fn change(kind: u16, flags: u16, body: &[u8]) -> io::Result<()> {
-    netlink::query(None, (kind, flags | NLM_F_ACK), body, |_| None::<()>).map(drop)
+    netlink::query(None, kind, flags | NLM_F_ACK, body, |_| None::<()>).map(drop)
 }
 
 /// A `tcmsg`, followed by the kind of its qdisc or filter.

@@ -100,7 +100,7 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
         };
         Some((read_string(of_chain(NFTA_CHAIN_NAME)), chain))
     };
-    Ok(query(Some(NETFILTER), (NFT_MSG_GETCHAIN, NLM_F_DUMP), &NETDEV, read)?.into_iter().collect())
+    Ok(query(Some(NETFILTER), NFT_MSG_GETCHAIN, NLM_F_DUMP, &NETDEV, read)?.into_iter().collect())
 }
 
 /// The keys in a set of the family `netdev`; none if there is no such set.
@@ -129,7 +129,7 @@ fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec
         let listed = Attributes::of(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
         Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))
     };
-    match query(Some(NETFILTER), (NFT_MSG_GETSETELEM, NLM_F_DUMP), &request.concat(), read) {
+    match query(Some(NETFILTER), NFT_MSG_GETSETELEM, NLM_F_DUMP, &request.concat(), read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         found => found.map(|lists| lists.concat()),
     }

@@ -12,7 +12,7 @@ use super::{Service, engine, guest};
 use crate::context::CallContext;
 use crate::network::bridges;
 use crate::problem::{IoContext, invalid, missing, quoted};
-use crate::stores::{SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
+use crate::stores::{PointKey, SPARE_BYTES, Snapshot, StreamHeader, VolumeStore, no_snapshot};
 
 impl Service {
     pub(super) fn points(&self, server: ServerId, pool: &str) -> Result<Vec<RecoveryPointId>, Problem> {
@@ -75,13 +75,7 @@ impl Service {
     }
 
     /// Fails unless a pool has this snapshot, and space for a volume that is made from it.
-    pub(super) fn check_point(
-        &self,
-        key: (ServerId, RecoveryPointId),
-        pool: &str,
-        free: u64,
-        context: &CallContext,
-    ) -> Result<(), Problem> {
+    pub(super) fn check_point(&self, key: PointKey, pool: &str, free: u64, context: &CallContext) -> Result<(), Problem> {
         let (server, point) = key;
         let name = quoted(pool);
         if !self.points(server, pool)?.contains(&point) {

@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use log_format::event::Problem;
-use log_format::ids::{RecoveryPointId, ServerId};
+use log_format::ids::ServerId;
 
 use super::Service;
 use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
 use crate::records;
-use crate::stores::VolumeStore;
+use crate::stores::{PointKey, VolumeStore};
 
 /// The subfolder of the service's folder with one file `ID.json` for each temporary draft. The file
 /// holds the name of the draft's pool.
@@ -31,12 +31,7 @@ pub(crate) struct SnapshotFolder {
 
 impl Service {
     /// Makes a temporary copy of a snapshot in this pool. The snapshot's server need not exist.
-    pub(super) fn open_snapshot(
-        &self,
-        pool: &str,
-        snapshot: (ServerId, RecoveryPointId),
-        context: &CallContext,
-    ) -> Result<SnapshotFolder, Problem> {
+    pub(super) fn open_snapshot(&self, pool: &str, snapshot: PointKey, context: &CallContext) -> Result<SnapshotFolder, Problem> {
         // Use `draft_from_image`, which shares the snapshot's blocks. `draft` would copy them on
         // ZFS.
         self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, snapshot, context))

@@ -5,7 +5,7 @@ use std::thread;
 
 use log_format::event::Problem;
 
-use super::inbox::Key;
+use super::PointKey;
 use super::{CallContext, Incoming, StreamHeader, VolumeStore, no_snapshot};
 use crate::problem::{IoContext, failed};
 
@@ -16,11 +16,8 @@ impl Incoming for BufReader<PipeReader> {
 }
 
 /// Copies a snapshot. After a failure the caller must not use what `to` has of it.
-pub(crate) fn copy_snapshot(
-    [from, to]: [&dyn VolumeStore; 2],
-    (server, point): Key,
-    context: &CallContext,
-) -> Result<(), Problem> {
+pub(crate) fn copy_snapshot([from, to]: [&dyn VolumeStore; 2], key: PointKey, context: &CallContext) -> Result<(), Problem> {
+    let (server, point) = key;
     let snapshot = from.snapshots(server)?.into_iter().find(|snapshot| snapshot.point == point);
     let header = StreamHeader { server, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
     to.remove_snapshot(server, point)?;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{RecoveryPointId, ServerId};
 
+use super::PointKey;
 use super::Content;
 use super::locks::{Guard, Locks};
 use crate::context::CallContext;
@@ -25,16 +26,14 @@ const MAX_REFUSED_SNAPSHOTS: usize = 256;
 /// How long the bytes of an interrupted transfer are kept for the next attempt.
 const SPOOL_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 
-/// Identifies a snapshot in a pool: its server and its id.
-pub(super) type Key = (ServerId, RecoveryPointId);
-
 /// The name of a snapshot's file or folder.
-pub(super) fn name_of((server, point): Key) -> String {
+pub(super) fn name_of(key: PointKey) -> String {
+    let (server, point) = key;
     format!("{server}-{point}")
 }
 
 /// Parses the name of a snapshot's file or folder; the reverse of [`name_of`].
-pub(super) fn key_of(name: &str) -> Option<Key> {
+pub(super) fn key_of(name: &str) -> Option<PointKey> {
     let (server, point) = name.split_once('-')?;
     ServerId::parse(server).zip(RecoveryPointId::parse(point))
 }
@@ -45,8 +44,8 @@ pub struct Inbox {
     /// The file with the hashes of the last dropped snapshots. It is outside the pool, which may be
     /// full.
     dropped: Mutex<PathBuf>,
-    refused: Mutex<VecDeque<Key>>,
-    locks: Locks<Key>,
+    refused: Mutex<VecDeque<PointKey>>,
+    locks: Locks<PointKey>,
 }
 
 impl Inbox {
@@ -70,7 +69,7 @@ impl Inbox {
         point: RecoveryPointId,
         is_return: bool,
         context: &CallContext,
-    ) -> Result<Guard<'_, Key>, Problem> {
+    ) -> Result<Guard<'_, PointKey>, Problem> {
         let guard = self.locks.cancel_holder_and_acquire((server, point), context)?;
         if is_return { Ok(guard) } else { self.refuse_dropped(server, point).map(|()| guard) }
     }
@@ -82,7 +81,7 @@ impl Inbox {
         server: ServerId,
         point: RecoveryPointId,
         context: &CallContext,
-    ) -> Result<Guard<'_, Key>, Problem> {
+    ) -> Result<Guard<'_, PointKey>, Problem> {
         let guard = self.locks.wait((server, point), context)?;
         self.refuse_dropped(server, point).map(|()| guard)
     }
@@ -120,7 +119,7 @@ impl Inbox {
         files::remove(&self.spool(server, point))
     }
 
-    pub(super) const fn locks(&self) -> &Locks<Key> {
+    pub(super) const fn locks(&self) -> &Locks<PointKey> {
         &self.locks
     }
 
@@ -175,7 +174,7 @@ impl Inbox {
     }
 }
 
-fn key_hash(key: Key) -> [u8; 16] {
+fn key_hash(key: PointKey) -> [u8; 16] {
     let mut mark = [0; 16];
     blake3::Hasher::new().update(name_of(key).as_bytes()).finalize_xof().fill(&mut mark);
     mark

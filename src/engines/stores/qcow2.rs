@@ -19,7 +19,7 @@ use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use self::layers::Disk;
-use super::inbox::Key;
+use super::PointKey;
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
     Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskCopyRequest, Guid, ISO, Inbox, Incoming, RAW_DISK,
@@ -126,7 +126,7 @@ impl Qcow2 {
         }
     }
 
-    fn commit(&self, folder: &Path, key: Key, guid: Guid) -> Result<(), Problem> {
+    fn commit(&self, folder: &Path, key: PointKey, guid: Guid) -> Result<(), Problem> {
         sync(&folder.join(FILES_DIR))?;
         let number = self.numbered_snapshots(key.0)?.last().map_or(0, |(number, _)| number + 1);
         files::replace(&folder.join(LABEL_FILE), [guid, number.to_be_bytes()].as_flattened())?;
@@ -173,7 +173,7 @@ impl VolumeStore for Qcow2 {
             if layers::is_layered(&source) {
                 nbd::write(&Disk::open(&source).map_err(failed("read the snapshot"))?, &draft, context)?;
             } else if source.join(RAW_DISK).exists() {
-                convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
+                convert("raw", &source.join(RAW_DISK), "qcow2", &draft.join(DISK), context)?;
             }
             let snapshots = self.snapshots(server)?;
             let origin = snapshots.iter().find(|snapshot| Some((server, snapshot.point)) == from);
@@ -231,7 +231,7 @@ impl VolumeStore for Qcow2 {
                 Some(copy) => self.copy_disk(server, guid, &disk, folder, copy, context)?,
                 None => {
                     self.check_space(&disk, None, context)?;
-                    convert(("qcow2", &disk), ("raw", &target.join(RAW_DISK)), context)?;
+                    convert("qcow2", &disk, "raw", &target.join(RAW_DISK), context)?;
                 }
             }
             self.commit(folder, (server, point), guid)
@@ -338,12 +338,12 @@ pub(crate) fn flatten(from: &Path, to: &Path, context: &CallContext) -> Result<(
 }
 
 /// Converts a disk; each side is a format and a path.
-pub(crate) fn convert(from: (&str, &Path), to: (&str, &Path), context: &CallContext) -> Result<(), Problem> {
-    let total = files::allocated(from.1);
+pub(crate) fn convert(from_format: &str, from: &Path, to_format: &str, to: &Path, context: &CallContext) -> Result<(), Problem> {
+    let total = files::allocated(from);
     let mut convert = command("qemu-img");
-    convert.args(["convert", "-f", from.0, "-O", to.0]).arg(from.1).arg(to.1);
+    convert.args(["convert", "-f", from_format, "-O", to_format]).arg(from).arg(to);
     program::run_watched(&mut convert, context, || {
-        context.report(files::allocated(to.1).min(total), Some(total))
+        context.report(files::allocated(to).min(total), Some(total))
     })
     .map(drop)
 }

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use super::inbox::{Inbox, Key, key_of, name_of};
+use super::PointKey;
+use super::inbox::{Inbox, key_of, name_of};
 use super::{Capacity, Content, manifests};
 use crate::files;
 
@@ -113,11 +114,11 @@ impl Tree {
         (self.remove)(&self.draft(server))
     }
 
-    pub(super) fn point(&self, key: Key) -> PathBuf {
+    pub(super) fn point(&self, key: PointKey) -> PathBuf {
         self.home.join("points").join(name_of(key))
     }
 
-    pub(super) fn existing_point(&self, key: Key) -> Result<PathBuf, Problem> {
+    pub(super) fn existing_point(&self, key: PointKey) -> Result<PathBuf, Problem> {
         Some(self.point(key)).filter(|path| path.exists()).ok_or_else(|| no_snapshot(key.1))
     }
 
@@ -137,7 +138,7 @@ impl Tree {
     /// the snapshot's lock.
     pub(super) fn with_staging_path(
         &self,
-        key: Key,
+        key: PointKey,
         fill: impl FnOnce(&Path) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let path = self.home.join("incoming").join(name_of(key));
@@ -147,7 +148,7 @@ impl Tree {
         result
     }
 
-    pub(super) fn remove_point(&self, key: Key) -> Result<(), Problem> {
+    pub(super) fn remove_point(&self, key: PointKey) -> Result<(), Problem> {
         let _guard = self.inbox.locks().cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
         let point = self.point(key);

@@ -43,6 +43,7 @@ use crate::context::CallContext;
 use crate::files;
 use crate::program::{self, command};
 use crate::records::held;
+use crate::stores::PointKey;
 
 /// The maximum number of cleanup steps in one call; the rest waits for the next call.
 const MAX_CLEANUP_STEPS: usize = 1_000;
@@ -325,12 +326,8 @@ impl Zfs {
     }
 
     /// Copies a snapshot of another server into a new dataset, and returns its name.
-    fn copy(
-        &self,
-        server: ServerId,
-        (of, point): (ServerId, RecoveryPointId),
-        context: &CallContext,
-    ) -> Result<String, Problem> {
+    fn copy(&self, server: ServerId, key: PointKey, context: &CallContext) -> Result<String, Problem> {
+        let (of, point) = key;
         let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
         let header =
             StreamHeader { server: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };

@@ -15,6 +15,9 @@ use super::service::TransferContext;
 use crate::files::failed;
 use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream};
 
+/// The bytes that were fetched and the time spent waiting for them.
+type Fetched = (u64, Duration);
+
 /// The bytes, and the time, after which the next acknowledgement is sent.
 const ACK_BYTES: u64 = 1 << 20;
 const ACK_INTERVAL: Duration = Duration::from_millis(100);
@@ -156,7 +159,8 @@ fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Prob
 
 /// Whether the link is so fast that a spool saves no time. A spool writes every byte a second time,
 /// and on resuming both the source and the store process all of them again.
-fn is_fast((bytes, waited): (u64, Duration)) -> bool {
+fn is_fast(fetched: Fetched) -> bool {
+    let (bytes, waited) = fetched;
     bytes >= SAMPLE_BYTES && waited.as_secs_f64() < bytes as f64 / FAST_BYTES_A_SECOND as f64
 }
 

@@ -46,7 +46,7 @@ impl Probe {
     pub(super) fn busy_millis(&self) -> Option<u64> {
         let Self::Tcp { request } = self else { return Some(0) };
         let times =
-            netlink::query(Some(net::netlink::SOCK_DIAG), (SOCK_DIAG_BY_FAMILY, 0), request, |body| {
+            netlink::query(Some(net::netlink::SOCK_DIAG), SOCK_DIAG_BY_FAMILY, 0, request, |body| {
                 let tcp_info = netlink::attribute(body.get(MESSAGE_BYTES..)?, INET_DIAG_INFO)?;
                 let times: &[[u8; 8]; 3] = tcp_info.get(BUSY_TIME_OFFSET..)?.as_chunks().0.first_chunk()?;
                 Some(times.map(u64::from_ne_bytes))

@@ -267,8 +267,7 @@ impl NewDataDirectory<'_> {
                 return Ok(());
             };
             let order = SealOrder { chapter, first, last: cut.last, previous };
-            let log = (self.identity.0.cluster, &history);
-            seals.push(seal::seal(&StdDisk, self.data, log, &order, &mut || {})?);
+            seals.push(seal::seal(&StdDisk, self.data, self.identity.0.cluster, &history, &order, &mut || {})?);
         }
     }
 

@@ -119,7 +119,7 @@ fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>
     let mut stored = Vec::new();
     for Recorded { observed_at, event, .. } in events {
         let salt = Salt::new(system::random()?);
-        stored.extend(Recorded::all(vec![event.clone()], (level, *observed_at), &mut || salt));
+        stored.extend(Recorded::all(vec![event.clone()], level, *observed_at, &mut || salt));
     }
     Ok(stored)
 }

@@ -172,7 +172,7 @@ fn fill(config: &Config) {
             let first = LogIndex::new(1);
             let last = LogIndex::new(2);
             let order = SealOrder { chapter, first, last, previous: None };
-            seal::seal(&StdDisk, data, (OLD, &history), &order, &mut || {}).unwrap();
+            seal::seal(&StdDisk, data, OLD, &history, &order, &mut || {}).unwrap();
             wal.leave_behind(LogIndex::new(2)).unwrap();
         }
     }

@@ -17,6 +17,7 @@ use log_format::merkle::Hash;
 use log_format::seal::{Seal, SealError};
 use log_format::state::{Name, list};
 use thiserror::Error;
+use crate::state::DataPlace;
 
 pub use self::snapshot::{FetchOrder, Fetcher};
 pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
@@ -75,12 +76,8 @@ pub enum FetchError {
 
 /// Fetches the chapter whose seal has `hash`, if it is missing. The previous chapter must be on
 /// this host. If `may_wait` allows it, only the seal is fetched now.
-fn chapter<D: Disk>(
-    (disk, data): (&D, &Path),
-    repair_source: &mut dyn RepairSource,
-    hash: Hash, before: Option<&Seal>,
-    may_wait: impl Fn(&Seal) -> bool,
-) -> Result<Seal, FetchError> {
+fn chapter<D: Disk>(place: DataPlace<'_, D>, repair_source: &mut dyn RepairSource, hash: Hash, before: Option<&Seal>, may_wait: impl Fn(&Seal) -> bool) -> Result<Seal, FetchError> {
+    let (disk, data) = place;
     let here = chapter::next_seal(disk, data, before)?;
     let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
     let seal = match here.filter(|seal| seal.hash() == hash) {
@@ -153,12 +150,7 @@ fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part:
 
 /// Reads a part of a chapter's file for another host. That host chooses the name, so only the names
 /// of a chapter's files and the extensions of its saved states are accepted.
-pub fn file_part<D: Disk>(
-    disk: &D, data: &Path,
-    (chapter, name): (ChapterNumber, &str),
-    offset: u64,
-    max_bytes: usize,
-) -> Result<FilePart, String> {
+pub fn file_part<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber, name: &str, offset: u64, max_bytes: usize) -> Result<FilePart, String> {
     if name == STATES {
         let names = list(disk, data).map_err(|error| error.to_string())?;
         let text = Vec::from_iter(names.iter().map(Name::to_string)).join("\n");

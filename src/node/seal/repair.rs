@@ -28,6 +28,7 @@ use log_format::verify;
 use log_format::wal::WalReader;
 
 use super::fetch::{self, RepairSource};
+use crate::state::DataPlace;
 
 /// The maximum number of repairs at one start. That is more chapters than a log gets in a lifetime.
 const MAX_REPAIRS: u32 = 1_000_000;
@@ -42,7 +43,7 @@ pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
 }
 
 /// The first chapter that the host checks at its start, if the log is committed up to `commit`.
-pub fn first_checked<D: Disk>(place: (&D, &Path), commit: LogIndex) -> ChapterNumber {
+pub fn first_checked<D: Disk>(place: DataPlace<'_, D>, commit: LogIndex) -> ChapterNumber {
     let fits = |header: &Header| !header.name.is_past && header.last <= commit;
     let newest = crate::state::headers(place).into_iter().rfind(fits);
     newest.map(|header| first_needed(header.name.chapter)).unwrap_or_default()
@@ -97,12 +98,8 @@ struct Repair<'a, D: Disk> {
 }
 
 /// Repairs the chapters from `first` on. The error names the chapter that cannot be repaired.
-pub fn repair<D: Disk>(
-    (disk, data): (&D, &Path),
-    log: &WalReader<D>,
-    first: ChapterNumber,
-    repair_sources: &mut dyn RepairSources,
-) -> anyhow::Result<()> {
+pub fn repair<D: Disk>(place: DataPlace<'_, D>, log: &WalReader<D>, first: ChapterNumber, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
+    let (disk, data) = place;
     let mut repair = Repair { disk, data, log, first, before: None, named: None };
     for _ in 0..MAX_REPAIRS {
         let Some(damaged) = repair.next_damaged()? else { return Ok(()) };

@@ -107,7 +107,7 @@ pub struct Prefix {
 /// The interfaces of the calling thread's network namespace.
 pub fn links() -> io::Result<Vec<Link>> {
     let request = request(LINK_BYTES, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
-    query_kernel((RTM_GETLINK, NLM_F_DUMP), &request, |body| {
+    query_kernel(RTM_GETLINK, NLM_F_DUMP, &request, |body| {
         let attributes = body.get(LINK_BYTES..)?;
         let of_link = |wanted| attribute(attributes, wanted);
         let info = attribute(attributes, IFLA_LINKINFO);
@@ -138,12 +138,12 @@ pub fn links() -> io::Result<Vec<Link>> {
 
 /// The addresses of all interfaces.
 pub fn addresses() -> io::Result<Vec<Prefix>> {
-    query_kernel((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], own_address)
+    query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], own_address)
 }
 
 /// The addresses whose scope is wider than their own link, each with the index of its interface.
 pub fn addresses_beyond_links() -> io::Result<Vec<(u32, IpAddr)>> {
-    query_kernel((RTM_GETADDR, NLM_F_DUMP), &[0; ADDRESS_BYTES], |body| {
+    query_kernel(RTM_GETADDR, NLM_F_DUMP, &[0; ADDRESS_BYTES], |body| {
         let Prefix { net, link } = own_address(body)?;
         (*body.get(3)? < RT_SCOPE_LINK).then_some((link?, net.addr()))
     })
@@ -164,7 +164,7 @@ pub fn has_address(wanted: IpNet) -> io::Result<bool> {
 
 /// The unicast routes of all tables whose destination passes `is_wanted`, without default routes.
 pub fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
-    query_kernel((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
+    query_kernel(RTM_GETROUTE, NLM_F_DUMP, &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
         let net = parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
         let leads_somewhere = *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
@@ -175,7 +175,7 @@ pub fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
 
 /// The destinations in one routing table, without default routes.
 pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
-    query_kernel((RTM_GETROUTE, NLM_F_DUMP), &[0; ROUTE_BYTES], |body| {
+    query_kernel(RTM_GETROUTE, NLM_F_DUMP, &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
         let is_meant = read_u32(attribute(attributes, RTA_TABLE))? == table
             && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
@@ -186,7 +186,7 @@ pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
 
 /// The entries of the neighbour tables of IPv4 and IPv6 that have a MAC address.
 pub fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
-    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+    query_kernel(RTM_GETNEIGH, NLM_F_DUMP, &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;
         let mac = attribute(attributes, NDA_LLADDR)?.try_into().ok().map(Mac)?;
         Some((parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr(), mac))
@@ -195,7 +195,7 @@ pub fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
 
 /// The neighbours that have not answered ARP or neighbour discovery.
 pub fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
-    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+    query_kernel(RTM_GETNEIGH, NLM_F_DUMP, &[0; NEIGHBOUR_BYTES], |body| {
         let address = parse_prefix(attribute(body.get(NEIGHBOUR_BYTES..)?, NDA_DST)?, 0)?.addr();
         let state = u16::from_ne_bytes(*body.get(8..)?.first_chunk()?);
         (state & (NUD_INCOMPLETE | NUD_FAILED) != 0).then_some(address)
@@ -204,7 +204,7 @@ pub fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
 
 /// The neighbours on one interface, each with whether it has recently answered this host.
 pub fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
-    query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
+    query_kernel(RTM_GETNEIGH, NLM_F_DUMP, &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;
         attribute(attributes, NDA_LLADDR)?;
         let address = parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr();
@@ -217,7 +217,7 @@ pub fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
 pub fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
     let request = request(FAMILY_BYTES, NETNSA_FD, namespace.as_raw_fd().cast_unsigned());
     let read = |body: &[u8]| read_u32(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
-    Ok(query_kernel((RTM_GETNSID, 0), &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
+    Ok(query_kernel(RTM_GETNSID, 0, &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
 }
 
 /// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.
@@ -226,8 +226,8 @@ fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
 }
 
 /// Asks the kernel about its interfaces, addresses or routes.
-fn query_kernel<T>(kind: (u16, u16), body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
-    query(None, kind, body, read)
+fn query_kernel<T>(kind: u16, flags: u16, body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+    query(None, kind, flags, body, read)
 }
 
 fn read_u32(bytes: Option<&[u8]>) -> Option<u32> {

@@ -1,5 +1,8 @@
 use super::*;
 
+/// A user name and its password.
+type Login<'a> = (&'a str, &'a str);
+
 const REGISTRAR: &str = "198.51.100.10:5060";
 const PHONE: &str = "192.0.2.50:40001";
 
@@ -56,7 +59,7 @@ impl Fixture {
         wire::text(Some(sip::parse(&answer).unwrap().challenge().unwrap().nonce))
     }
 
-    fn with_credentials(&mut self, who: (&str, &str), nonce: &str) -> (Vec<u8>, Option<Incident>) {
+    fn with_credentials(&mut self, who: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
         let (account, password) = who;
         let value = authorization("REGISTER", (account, password), nonce);
         self.request("REGISTER", account, &[("Contact", &contact(account)), ("Authorization", &value)])
@@ -67,7 +70,8 @@ fn contact(account: &str) -> String {
     format!("<sip:{account}@{PHONE}>;expires=60")
 }
 
-fn authorization(method: &str, (username, password): (&str, &str), nonce: &str) -> String {
+fn authorization(method: &str, login: Login<'_>, nonce: &str) -> String {
+    let (username, password) = login;
     let challenge = sip::Challenge {
         realm: b"pbx.example.net",
         nonce: nonce.as_bytes(),

@@ -12,7 +12,7 @@ use super::super::clock;
 use super::super::probe::report::Arrived;
 use super::super::probe::sink::Arrivals;
 use super::super::stop::Stop;
-use super::super::tap::Tap;
+use super::super::tap::{Ends, Tap};
 use super::core::{Arrival, Registrar};
 use super::switchboard::Switchboard;
 use super::{Incident, RegistrarStats, RegistrarOptions};
@@ -207,7 +207,7 @@ impl RegistrarServer {
         }
     }
 
-    fn record(&self, at: log_format::time::Timestamp, ends: (SocketAddr, SocketAddr), datagram: &[u8]) {
+    fn record(&self, at: log_format::time::Timestamp, ends: Ends, datagram: &[u8]) {
         if let Some(tap) = &self.tap {
             // Recording cannot fail: a datagram that came over this socket fits into a packet.
             let _recorded = tap.record(at, ends, datagram);

@@ -107,7 +107,8 @@ impl AlertFixture {
     }
 
     /// The alert as the webhook received it, at its beginning or its end.
-    fn posted(&self, (kind, name): Expected<'_>, has_ended: bool) -> Option<Value> {
+    fn posted(&self, expected: Expected<'_>, has_ended: bool) -> Option<Value> {
+        let (kind, name) = expected;
         let is_it = |alert: &Value| {
             alert["kind"] == kind
                 && (name.is_empty() || alert["subject"]["name"] == name)

@@ -15,6 +15,9 @@ use Evidence::{Proven, Unproven};
 use Sanction::{Block, Shape, SoftBlock};
 use Tool::{Dig, Dnsperf, Nmap, RenamedNmap, RenamedSipvicious, Sipp, Sipvicious, TftpClient};
 
+/// The rule and the evidence of the first verdict.
+type FirstVerdict = (Rule, Evidence);
+
 /// A program and how it is disguised.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Tool {
@@ -71,13 +74,7 @@ pub(super) enum Expected {
     Honest,
 }
 
-const fn row(
-    tool: Tool,
-    over: &'static str,
-    line: &'static str,
-    first: (Rule, Evidence),
-    most: Sanction,
-) -> Row {
+const fn row(tool: Tool, over: &'static str, line: &'static str, first: FirstVerdict, most: Sanction) -> Row {
     Row { tool, over, line, expected: Expected::Attack { first, most } }
 }
 

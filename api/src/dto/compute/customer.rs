@@ -12,6 +12,9 @@ use log_format::event::{GeoProtection, SnapshotPurpose};
 use projections::decide::{Contents, CustomerEntry};
 use projections::read::{self, Cause};
 
+/// A network and its entry in a customer's list.
+type ListEntry<'a> = (IpNet, &'a CustomerEntry);
+
 pub(super) fn customer_contents(contents: &Contents<'_>) -> CustomerContents {
     let Contents { servers, copies, schedules: jobs, networks, users, roles, tokens } = contents;
     let copies = copies
@@ -92,7 +95,8 @@ pub(crate) fn forgotten_line(line: read::StaleDevice<'_>) -> ForgottenLine {
     }
 }
 
-pub(crate) fn customer_list_entry((network, entry): (IpNet, &CustomerEntry)) -> CustomerListEntry {
+pub(crate) fn customer_list_entry(listed: ListEntry<'_>) -> CustomerListEntry {
+    let (network, entry) = listed;
     let since = entry.since.into();
     let until = entry.until.map(Time::from);
     CustomerListEntry { network: network_text(network), since, until, note: entry.note.visible() }

@@ -308,12 +308,7 @@ impl fmt::Debug for AttackLog {
 
 impl AttackRow {
     /// The row for an event.
-    pub fn new(
-        id: Position,
-        (at, observed_at): (Timestamp, Timestamp),
-        host: HostId,
-        observed: &AttackObserved,
-    ) -> Self {
+    pub fn new(id: Position, at: Timestamp, observed_at: Timestamp, host: HostId, observed: &AttackObserved) -> Self {
         let AttackObserved {
             source,
             source_port,

@@ -24,7 +24,8 @@ fn rows() -> impl Iterator<Item = Row> {
         .copied()
 }
 
-fn play((kind, cause, cure): Row) {
+fn play(row: Row) {
+    let (kind, cause, cure) = row;
     let mut fixture = Fixture::new();
     cause(&mut fixture);
     let alert = if kind == AlertKind::NoLeader {

@@ -9,6 +9,9 @@ use projections::readiness::GapKind;
 
 use super::*;
 
+/// The first and the last port of a range.
+type FirstAndLastPort = (u16, u16);
+
 pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 
 fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
@@ -34,12 +37,8 @@ pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {
     })
 }
 
-pub(super) fn forward(
-    server: ServerId,
-    (first, last): (u16, u16),
-    to_port: u16,
-    at: Option<IpAddr>,
-) -> ComputeCommand {
+pub(super) fn forward(server: ServerId, range: FirstAndLastPort, to_port: u16, at: Option<IpAddr>) -> ComputeCommand {
+    let (first, last) = range;
     let forward = Forward { protocol: Protocol::Udp, ports: PortRange { first, last }, to_port };
     ComputeCommand::Routing(RoutingCommand::AddForward { server, forward, address: at })
 }

@@ -11,7 +11,10 @@ use sensors::{Policy, LocalNetworks};
 use sip::builder::{Request, Response};
 
 use crate::connections::{ACK, SYN, packet};
-use crate::wire::{PBX, Wire};
+use crate::wire::{Ends, PBX, Wire};
+
+/// A caller's address and user number.
+pub(super) type Caller = (SocketAddrV4, u16);
 
 pub(super) const SYSTEM: [IpAddr; 1] = [IpAddr::V4(*PBX.ip())];
 pub(super) const TLS: SocketAddrV4 = SocketAddrV4::new(*PBX.ip(), 5061);
@@ -98,22 +101,12 @@ impl Host {
     }
 
     /// Sends a request with these headers, and the usual ones for those that are missing.
-    pub(super) fn ask(
-        &mut self,
-        ends: (SocketAddrV4, SocketAddrV4),
-        method: &str,
-        headers: &[(&str, &str)],
-    ) -> Sent {
+    pub(super) fn ask(&mut self, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
         self.ask_for(&format!("sip:{}", ends.1.ip()), ends, method, headers)
     }
 
-    fn ask_for(
-        &mut self,
-        uri: &str,
-        (from, to): (SocketAddrV4, SocketAddrV4),
-        method: &str,
-        headers: &[(&str, &str)],
-    ) -> Sent {
+    fn ask_for(&mut self, uri: &str, ends: Ends, method: &str, headers: &[(&str, &str)]) -> Sent {
+        let (from, to) = ends;
         let fresh = self.wire.fresh();
         let usual = [
             ("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK{fresh}")),
@@ -127,7 +120,7 @@ impl Host {
         let all = usual.map(|(name, value)| (*name, value.as_str())).chain(headers.iter().copied());
         let request = Request::new(method, uri);
         let bytes = all.fold(request, |request, (name, value)| request.header(name, value)).build();
-        self.send((from, to), &bytes);
+        self.send(ends, &bytes);
         Sent { bytes, from, to }
     }
 
@@ -157,7 +150,7 @@ impl Host {
         self.answer(&sent, 200, &[("Contact", &format!("{};expires={seconds}", contact(number)))]);
     }
 
-    pub(super) fn invite(&mut self, ends: (SocketAddrV4, SocketAddrV4), call: &str) -> Sent {
+    pub(super) fn invite(&mut self, ends: Ends, call: &str) -> Sent {
         self.ask(ends, "INVITE", &[("Call-ID", call)])
     }
 
@@ -284,7 +277,8 @@ impl Host {
     }
 
     /// A call to the system, and its response.
-    pub(super) fn dial(&mut self, (source, caller): (SocketAddrV4, u16), callee: u32, status: u16) -> Sent {
+    pub(super) fn dial(&mut self, calling: Caller, callee: u32, status: u16) -> Sent {
+        let (source, caller) = calling;
         let from = format!("<sip:{caller}@pbx>;tag=t");
         let to = format!("<sip:{callee}@pbx>");
         let sent = self.ask((source, PBX), "INVITE", &[("From", &from), ("To", &to)]);
@@ -329,7 +323,7 @@ impl Host {
         self.send((sent.from, sent.to), &sent.bytes);
     }
 
-    pub(super) fn send(&mut self, ends: (SocketAddrV4, SocketAddrV4), bytes: &[u8]) {
+    pub(super) fn send(&mut self, ends: Ends, bytes: &[u8]) {
         self.messages += 1;
         if self.connections.contains_key(&ends) {
             self.segment(ends, ACK, bytes);
@@ -352,12 +346,13 @@ impl Host {
         (next((from, to)), next((to, from)))
     }
 
-    pub(super) fn segment(&mut self, (from, to): (SocketAddrV4, SocketAddrV4), flags: u8, payload: &[u8]) {
+    pub(super) fn segment(&mut self, ends: Ends, flags: u8, payload: &[u8]) {
+        let (from, to) = ends;
         let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
         let numbers = self.numbers(from, to);
         self.wire.frame(&packet((end(from), end(to)), numbers, flags, payload));
         let length = payload.len() as u32 + u32::from(flags & SYN != 0);
-        self.connections.entry((from, to)).and_modify(|next| *next += length);
+        self.connections.entry(ends).and_modify(|next| *next += length);
     }
 
     /// A client opens a TLS session, and sends data.

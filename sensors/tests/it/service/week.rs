@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::outcomes::Outcome::Works;
 use log_format::outcomes::Outcomes;
 
-use super::host::{CARRIER, Device, Host, office};
+use super::host::{Caller, CARRIER, Device, Host, office};
 use crate::wire::PBX;
 
 /// The seconds between two reports. No outcome may fail in any, so none does for this long.
@@ -126,7 +126,7 @@ impl Week {
     }
 
     /// Asterisk answers 503 for a phone that it cannot reach.
-    fn call_member(&mut self, caller: (SocketAddrV4, u16)) {
+    fn call_member(&mut self, caller: Caller) {
         let (callee, is_on) = self.any_member();
         if !is_on {
             return drop(self.host.dial(caller, callee.user.into(), 503));

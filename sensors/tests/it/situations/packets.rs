@@ -7,6 +7,9 @@ use super::talk::Way;
 use crate::connections::{ACK, SYN, packet};
 use crate::wire::{Wire, ipv4};
 
+/// An address and a port.
+type End = (Address, u16);
+
 const FIN: u8 = 0x01;
 
 /// Codes of "destination unreachable" (RFC 792).
@@ -44,7 +47,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn open(wire: &mut Wire, client: (Address, u16), server: (Address, u16)) -> Self {
+    pub(super) fn open(wire: &mut Wire, client: End, server: End) -> Self {
         wire.frame(&packet((client, server), (1_000, 0), SYN, &[]));
         wire.frame(&packet((server, client), (7_000, 1_001), SYN | ACK, &[]));
         wire.frame(&packet((client, server), (1_001, 7_001), ACK, &[]));
@@ -75,7 +78,7 @@ pub(super) const CLOSE_NOTIFY: [u8; 7] = [21, 3, 3, 0, 2, 1, 0];
 pub(super) const UNKNOWN_AUTHORITY: [u8; 7] = [21, 3, 3, 0, 2, 2, 48];
 
 /// A TLS 1.2 handshake up to the server's certificate, and the client's last record.
-pub(super) fn begin_tls(wire: &mut Wire, client: (Address, u16), server: Address, last: &[u8]) {
+pub(super) fn begin_tls(wire: &mut Wire, client: End, server: Address, last: &[u8]) {
     let mut connection = Connection::open(wire, client, (server, 5061));
     let hello = [&[22, 3, 1, 0, 45, 1, 0, 0, 41, 3, 3][..], &[5; 32], &[0, 0, 2, 0xc0, 0x2f, 1, 0]].concat();
     connection.say(wire, &hello);

@@ -69,7 +69,8 @@ pub(super) fn proxy_challenge(request: &[u8], nonce: &str) -> Vec<u8> {
 }
 
 /// A request and its response.
-pub(super) fn ask(wire: &mut Wire, (from, to): Way, request: &[u8], answer: &[u8]) {
+pub(super) fn ask(wire: &mut Wire, way: Way, request: &[u8], answer: &[u8]) {
+    let (from, to) = way;
     wire.send(from, to, request);
     wire.wait(Duration::from_millis(15));
     wire.send(to, from, answer);

@@ -19,11 +19,12 @@ use crate::servers::shell::Shell;
 use crate::servers::{STEP, users};
 
 pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
-/// The time without an entry after which all is done: longer than the pause between two starts.
+/// The time without a log entry after which all work counts as done. It is longer than the pause
+/// between two starts.
 const QUIET: Duration = Duration::from_secs(17);
 /// The time after a fault by which a failover, or the end of a stuck task, has begun.
 pub(super) const AFTERMATH: Duration = Duration::from_secs(36);
-/// The longest wait for quiet. Jobs that run every minute may leave none.
+/// The longest wait for [`QUIET`]. With jobs that run every minute, the logs may never be quiet.
 const LONGEST_WAIT: Duration = Duration::from_secs(280);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +59,7 @@ pub(super) struct World {
     pub(super) judge: Judge,
     /// When a machine or a link last failed or came back.
     pub(super) fault_at: Duration,
-    /// When a log last got an entry.
+    /// When an entry was last added to a log.
     pub(super) entry_at: Duration,
 }
 
@@ -113,7 +114,8 @@ impl World {
         self.cluster(side).state()
     }
 
-    pub(super) fn server(&self, (side, id): ServerKey) -> Option<&Server> {
+    pub(super) fn server(&self, key: ServerKey) -> Option<&Server> {
+        let (side, id) = key;
         self.state(side).server(id)
     }
 
@@ -133,14 +135,15 @@ impl World {
     }
 
     /// What a server's volume on a host holds.
-    pub(super) fn volume(&self, (side, id): ServerKey, host: HostId) -> Option<Write> {
+    pub(super) fn volume(&self, key: ServerKey, host: HostId) -> Option<Write> {
+        let (side, id) = key;
         let logged_pool =
-            self.server((side, id)).filter(|server| server.place.host == host).map(|server| server.place.pool.as_str());
+            self.server(key).filter(|server| server.place.host == host).map(|server| server.place.pool.as_str());
         let pool = logged_pool.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
         Some(self.store(side, host, pool)?.volume(id, pool)?.writes)
     }
 
-    /// What a point of the log holds.
+    /// What a recovery point in the log holds.
     pub(super) fn contents(&self, side: Side, point: &RecoveryPoint) -> Option<Write> {
         if self.state(side).repository_of(point).is_some() {
             return self.repository.get(&point.id).copied();
@@ -168,7 +171,7 @@ impl World {
         self.judge.verdict.lines.push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
     }
 
-    /// Submits a person's command about servers. The error is the text of its refusal.
+    /// Submits a user's command about servers. The error is the text of its refusal.
     pub(super) fn ask(&mut self, side: Side, line: &str, command: ComputeCommand) -> Result<(), String> {
         let name = name_of(&command);
         self.submit(side, line, CommandBody::compute(command))?;

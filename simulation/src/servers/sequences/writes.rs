@@ -3,7 +3,7 @@
 
 use log_format::ids::ServerId;
 
-use super::world::Side;
+use super::world::{ServerKey, Side};
 
 /// The id of a write: its branch in the upper half, and its position in that branch in the lower
 /// half. Zero is a template.
@@ -16,7 +16,7 @@ pub(super) struct Branch {
     /// The name that the writer had.
     pub(super) name: String,
     pub(super) newest: Write,
-    /// Whether the newest write may go: a person has said so, or its disk is gone.
+    /// Whether the newest write may be lost: a user has given it up, or its disk is gone.
     pub(super) is_released: bool,
     parent: Write,
 }
@@ -33,7 +33,7 @@ impl Writes {
     }
 
     /// Adds a write to a volume that holds `last`, and returns its id.
-    pub(super) fn add(&mut self, last: Write, writer: (Side, ServerId), name: &str) -> Write {
+    pub(super) fn add(&mut self, last: Write, writer: ServerKey, name: &str) -> Write {
         let last_branch = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
         if let Some(branch) = last_branch.filter(|branch| branch.newest == last && branch.writer == writer) {
             branch.newest = last + 1;

@@ -14,6 +14,9 @@ use super::super::sets::{Family, List, SetId};
 use super::super::{FirewallError, PROBE_LONGEST};
 use super::{Batch, Intent, Kernel, timeout};
 
+/// The address and the port that a probe comes from.
+type ProbeSource = (IpAddr, u16);
+
 impl Kernel {
     /// Keeps the rules of those nearly always empty lists in which a former run has left elements.
     pub(super) fn recall(&mut self) -> Result<(), FirewallError> {
@@ -67,14 +70,13 @@ impl Kernel {
 
 impl Batch {
     /// Drops what a source port sends, for some seconds.
-    pub(super) fn probe(&mut self, source: (IpAddr, u16), lasts: Duration) {
+    pub(super) fn probe(&mut self, source: ProbeSource, lasts: Duration) {
         if let Some(timeout) = timeout(lasts.min(PROBE_LONGEST)) {
             self.wanted.insert(probe(source), Intent::Held { timeout: Some(timeout) });
         }
     }
 
-    /// Takes a probe back.
-    pub(super) fn end_probe(&mut self, source: (IpAddr, u16)) {
+    pub(super) fn end_probe(&mut self, source: ProbeSource) {
         self.wanted.insert(probe(source), Intent::Absent);
     }
 
@@ -86,7 +88,8 @@ impl Batch {
     }
 }
 
-fn probe((address, port): (IpAddr, u16)) -> (SetId, super::Range) {
+fn probe(source: ProbeSource) -> (SetId, super::Range) {
+    let (address, port) = source;
     let address = address.to_canonical();
     (SetId::new(List::Probe, Family::of(address)), Single::new(address, port).into())
 }

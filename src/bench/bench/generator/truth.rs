@@ -10,6 +10,9 @@ use std::net::Ipv4Addr;
 use super::message::agent;
 use super::{Due, Generator, NINES};
 
+/// The positions of a request and of its answer in the traffic.
+type Places = (u64, u64);
+
 /// The role of a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -28,7 +31,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Its name in the table.
+    /// The role's name in the table.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Brute => "brute",
@@ -44,14 +47,15 @@ impl Kind {
 #[derive(Debug, Clone)]
 pub(crate) struct Source {
     pub(crate) kind: Kind,
-    /// Its user agent.
+    /// The source's user agent.
     pub(crate) agent: &'static str,
-    /// Bad registrations in all.
+    /// The total number of bad registrations.
     pub(crate) bad: u64,
-    /// The position of its first record, from 0.
+    /// The position of the source's first record, from 0.
     pub(crate) first: u64,
-    /// The positions of the bad registration that makes it an attacker, request and response.
-    pub(crate) crossing: Option<(u64, u64)>,
+    /// The positions of the request and the response of the bad registration that makes the source
+    /// an attacker.
+    pub(crate) crossing: Option<Places>,
     /// Times of bad registrations within the window.
     window: VecDeque<u64>,
 }
@@ -70,7 +74,7 @@ impl Source {
     }
 
     /// Counts a bad registration.
-    pub(super) fn mark(&mut self, places: (u64, u64), now: u64, threshold: usize, window: u64) {
+    pub(super) fn mark(&mut self, places: Places, now: u64, threshold: usize, window: u64) {
         self.bad += 1;
         self.window.push_back(now);
         while self.window.front().is_some_and(|oldest| window <= now - oldest) {
@@ -86,8 +90,8 @@ impl Source {
 }
 
 impl Generator {
-    /// Writes what is true as a table with tabs, in order of address. Places count from 0, times
-    /// are microseconds.
+    /// Writes the sources' true roles as a tab-separated table, in order of address. Positions
+    /// count from 0, and times are microseconds.
     pub(crate) fn write_truth(&self, out: &mut impl Write) -> io::Result<()> {
         let columns = "ip\tkind\tua\tbad_total\tfirst_idx\tfirst_us\tcross_req_idx\tcross_req_us\tcross_rsp_idx\tcross_rsp_us";
         writeln!(out, "{columns}")?;

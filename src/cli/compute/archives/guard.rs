@@ -19,6 +19,9 @@ use super::facts::Facts;
 use super::old_machine::OldMachine;
 use super::{placement, script};
 
+/// The guard's status and the condition variable that announces its changes.
+type SharedStatus = (Mutex<GuardStatus>, Condvar);
+
 /// A machine that has left the network rejoins it if it has not seen its server within this time.
 pub(super) const START_TIME: Duration = Duration::from_secs(45);
 /// Replaces [`START_TIME`] for a machine whose ARP requests get no answer. Every trial of a server
@@ -182,12 +185,7 @@ impl Drop for Guard {
 
 /// Sends each command, and heartbeats in between, until the connection or the guard's owner is
 /// gone.
-fn relay(
-    mut input: ChildStdin,
-    output: ChildStdout,
-    commands: &Receiver<&'static str>,
-    status: &(Mutex<GuardStatus>, Condvar),
-) -> io::Result<()> {
+fn relay(mut input: ChildStdin, output: ChildStdout, commands: &Receiver<&'static str>, status: &SharedStatus) -> io::Result<()> {
     let mut output = BufReader::new(output);
     loop {
         let order = match commands.recv_timeout(BEAT_INTERVAL) {
@@ -204,7 +202,8 @@ fn relay(
     }
 }
 
-fn publish((status, changed): &(Mutex<GuardStatus>, Condvar), state: &str) {
+fn publish(shared: &SharedStatus, state: &str) {
+    let (status, changed) = shared;
     *status.lock().unwrap_or_else(PoisonError::into_inner) =
         GuardStatus { state: state.to_owned(), at: Instant::now() };
     changed.notify_all();

@@ -89,7 +89,8 @@ pub struct TraceOptions {
     format: Format,
 }
 
-pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOptions) -> Result<(), Failure> {
+pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Result<(), Failure> {
+    let (host, system) = scope;
     let query =
         query_string(&[system, ("call", options.call.as_deref()), ("account", options.account.as_deref())]);
     let is_text = options.format == Format::Text;

@@ -7,6 +7,9 @@ use std::io;
 use super::{Entry, Adaptation, unit_settings};
 use crate::volume::systemd;
 
+/// The name and the value of a unit's setting.
+type UnitSetting<'a> = (&'a str, &'a str);
+
 /// Debian 11's version of systemd. From this version on, one override for all services is enough.
 const FIRST_NEWER_SYSTEMD: u32 = 247;
 const UNIT_FOLDERS: [&str; 4] =
@@ -50,7 +53,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
 }
 
 /// The line that overrides a setting which is not permitted in a container.
-fn override_of(setting: (&str, &str)) -> Option<&'static str> {
+fn override_of(setting: UnitSetting<'_>) -> Option<&'static str> {
     match setting {
         ("CPUSchedulingPolicy", "fifo" | "rr" | "1" | "2") => Some("CPUSchedulingPolicy=other"),
         ("CPUSchedulingPriority", value) if value != "0" => Some("CPUSchedulingPriority=0"),

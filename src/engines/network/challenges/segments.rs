@@ -12,6 +12,9 @@ use std::time::Duration;
 use etherparse::{NetSlice, PacketBuilder, SlicedPacket, TcpOptionElement, TcpSlice, TransportSlice};
 use ipnet::IpNet;
 
+/// The client's address and the server's.
+type AddressPair = (IpAddr, IpAddr);
+
 /// The start of a request for a challenge.
 pub(super) const PATH: &str = "GET /.well-known/acme-challenge/";
 const PORT: u16 = 80;
@@ -96,7 +99,7 @@ impl Answers {
         Some(bytes)
     }
 
-    fn choose(&mut self, ends: (IpAddr, IpAddr), tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
+    fn choose(&mut self, ends: AddressPair, tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
         // All hosts of an ACME order choose the same sequence number, which cannot be guessed
         // without the tokens.
         let flow =

@@ -21,6 +21,9 @@ use super::settings::{FilteredNic, Settings};
 use crate::network::sip::private_link::LINK_MAC;
 use crate::network::sip::route::{SOURCES_V4, SOURCES_V6};
 
+/// A set's size and the timeout of its elements.
+type SetLimits<'a> = (usize, &'a str);
+
 const TEMPLATE: &str = include_str!("port.nft");
 /// Drops router advertisements, so that a guest configures no address and route on which its filter
 /// would drop everything.
@@ -349,7 +352,8 @@ fn for_each(verbs: &[&str], table: &str, chains: &[String]) -> String {
 }
 
 /// The properties of a bounded set that packets fill.
-fn timed((size, timeout): (usize, &str)) -> String {
+fn timed(limits: SetLimits<'_>) -> String {
+    let (size, timeout) = limits;
     format!("size {size}; flags dynamic,timeout; timeout {timeout}; gc-interval 1m;")
 }
 

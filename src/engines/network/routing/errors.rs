@@ -10,6 +10,12 @@ use std::net::IpAddr;
 use engine_protocol::ForwardedServer;
 use log_format::event::{Forward, PortRange, Protocol};
 
+/// The bits of an IPv4 address, and a port.
+type QuotedEnd = (u32, u16);
+
+/// The address and the ports at one end of a forward.
+type ForwardEnd = (IpAddr, PortRange);
+
 /// Matches an ICMP "destination unreachable" or "time exceeded" whose unused field is free, and
 /// whose quoted packet has its ports right behind an IP header without options. The two types, 3
 /// and 11, differ in one bit.
@@ -36,7 +42,8 @@ impl Sender {
         }
     }
 
-    fn quotes(self, protocol: Protocol, (address, ports): (IpAddr, PortRange)) -> String {
+    fn quotes(self, protocol: Protocol, end: ForwardEnd) -> String {
+        let (address, ports) = end;
         let (at_address, at_port) = self.fields();
         let number = if protocol == Protocol::Tcp { 6 } else { 17 };
         format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
@@ -44,7 +51,7 @@ impl Sender {
 
     /// The rule, without its verdict, that rewrites one end of a forward to the other in the quoted
     /// packet.
-    fn rewrites(self, forward: &Forward, from: (IpAddr, PortRange), to: (IpAddr, PortRange)) -> String {
+    fn rewrites(self, forward: &Forward, from: ForwardEnd, to: ForwardEnd) -> String {
         let (at_address, at_port) = self.fields();
         let port = if from.1 == to.1 { String::new() } else { format!("{at_port} set {}", to.1.first) };
         let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
@@ -61,7 +68,7 @@ const fn bits(address: IpAddr) -> u32 {
 }
 
 /// What must be added to an Internet checksum's sum when an address and a port change (RFC 1624).
-fn difference(from: (u32, u16), to: (u32, u16)) -> u64 {
+fn difference(from: QuotedEnd, to: QuotedEnd) -> u64 {
     const MODULUS: u64 = 0xffff;
     let sum = |(address, port): (u32, u16)| (u64::from(address) + u64::from(port)) % MODULUS;
     (sum(from) + MODULUS - sum(to)) % MODULUS

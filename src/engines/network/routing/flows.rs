@@ -10,6 +10,9 @@ use rustix::net::netlink::NETFILTER;
 
 use crate::network::netlink::{NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query};
 
+/// The netlink attributes that hold the address and the port of a flow's end.
+type EndAttributes = (u16, u16);
+
 // These constants are from linux/netfilter/nfnetlink_conntrack.h.
 const IPCTNL_MSG_CT_GET: u16 = 0x0101;
 const IPCTNL_MSG_CT_DELETE: u16 = 0x0102;
@@ -32,7 +35,7 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     if routing.forwarded.is_empty() {
         return Ok(());
     }
-    let outdated = query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &IPV4, |body| {
+    let outdated = query(Some(NETFILTER), IPCTNL_MSG_CT_GET, NLM_F_DUMP, &IPV4, |body| {
         let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
         let sent = tuple(CTA_TUPLE_ORIG)?;
         let answer = tuple(CTA_TUPLE_REPLY)?;
@@ -42,7 +45,7 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     })?;
     for request in outdated {
         let _has_ended_meanwhile =
-            query(Some(NETFILTER), (IPCTNL_MSG_CT_DELETE, NLM_F_ACK), &request, |_| None::<()>);
+            query(Some(NETFILTER), IPCTNL_MSG_CT_DELETE, NLM_F_ACK, &request, |_| None::<()>);
     }
     Ok(())
 }
@@ -51,7 +54,7 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
 /// destination.
 pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>> {
     let all_families = [0; 4];
-    query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &all_families, |body| {
+    query(Some(NETFILTER), IPCTNL_MSG_CT_GET, NLM_F_DUMP, &all_families, |body| {
         let all = body.get(all_families.len()..)?;
         let state = TCP_STATE.into_iter().try_fold(all, attribute)?;
         let sent = attribute(all, CTA_TUPLE_ORIG)?;
@@ -60,7 +63,8 @@ pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>>
     })
 }
 
-fn end_of(tuple: &[u8], (address, port): (u16, u16)) -> Option<SocketAddr> {
+fn end_of(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
+    let (address, port) = attributes;
     let addresses = attribute(tuple, CTA_TUPLE_IP)?;
     let address = match attribute(addresses, address) {
         Some(ipv4) => IpAddr::from(*ipv4.first_chunk::<4>()?),

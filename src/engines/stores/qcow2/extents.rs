@@ -10,7 +10,8 @@ pub type Extent<T> = (Range<u64>, T);
 pub(crate) const MAX_EXTENTS: usize = 8 << 20;
 
 /// Appends an extent, and joins it with the last one if they are alike and touch.
-pub(crate) fn push<T: PartialEq>(extents: &mut Vec<Extent<T>>, (range, value): Extent<T>) {
+pub(crate) fn push<T: PartialEq>(extents: &mut Vec<Extent<T>>, extent: Extent<T>) {
+    let (range, value) = extent;
     match extents.last_mut() {
         _ if range.is_empty() => {}
         Some((last, same)) if last.end == range.start && *same == value => last.end = range.end,

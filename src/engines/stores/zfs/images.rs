@@ -10,10 +10,12 @@ use super::Zfs;
 use super::call::zfs;
 use super::family::{ServerDatasets, ZfsSnapshot};
 use crate::stores::tree::no_snapshot;
+use crate::stores::PointKey;
 
 impl Zfs {
     /// The full name of a snapshot.
-    pub(super) fn snapshot_name(&self, (server, point): (ServerId, RecoveryPointId)) -> Result<String, Problem> {
+    pub(super) fn snapshot_name(&self, key: PointKey) -> Result<String, Problem> {
+        let (server, point) = key;
         self.with_datasets(server, |family| {
             family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
         })

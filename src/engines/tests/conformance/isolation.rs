@@ -10,6 +10,9 @@ use log_format::event::{AddressFilter, Filtered, StoreKind};
 use crate::host::{Host, epoch_token, make_template, require_root, server, wait_until};
 use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 
+/// The numbers of the machine that connects and of the machine that listens.
+type Ends = (u8, u8);
+
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT: Duration = Duration::from_millis(100);
 const PEERS: u16 = 7_100;
@@ -46,7 +49,8 @@ fn carries(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
 }
 
 /// Whether a server reaches an address by UDP, and by TCP. `to` listens there.
-fn reaches(host: &Host, (from, to): (u8, u8), address: SocketAddr) -> [bool; 2] {
+fn reaches(host: &Host, ends: Ends, address: SocketAddr) -> [bool; 2] {
+    let (from, to) = ends;
     let _listener = at(host, to, || TcpListener::bind(("::", address.port())).unwrap());
     [
         carries(&socket(host, from, 0), &socket(host, to, address.port()), address),
@@ -55,12 +59,12 @@ fn reaches(host: &Host, (from, to): (u8, u8), address: SocketAddr) -> [bool; 2] 
 }
 
 #[track_caller]
-fn is_open(host: &Host, ends: (u8, u8), address: SocketAddr) {
+fn is_open(host: &Host, ends: Ends, address: SocketAddr) {
     wait_until(&format!("{address} is reached"), || reaches(host, ends, address) == [true; 2]);
 }
 
 #[track_caller]
-fn is_closed(host: &Host, ends: (u8, u8), address: SocketAddr) {
+fn is_closed(host: &Host, ends: Ends, address: SocketAddr) {
     assert_eq!(reaches(host, ends, address), [false; 2], "{address}");
 }
 

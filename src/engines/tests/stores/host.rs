@@ -16,6 +16,9 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
 
+/// The near end and the far end of a connection.
+type StreamEnds = (TcpStream, TcpStream);
+
 pub(crate) const POOL: &str = "main";
 pub(crate) const SERVER: ServerId = ServerId::new([0xa1; 16]);
 /// Holds the volumes that a test makes to read a snapshot.
@@ -232,12 +235,8 @@ pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
 
 /// Transfers a snapshot over the two ends of a connection. A second stream, if one follows, gets a
 /// connection of its own.
-pub(crate) async fn ship(
-    source: &Client,
-    target: &Client,
-    (near, far): (TcpStream, TcpStream),
-    shipment: &TransferRequest,
-) -> Result<Transfer, Problem> {
+pub(crate) async fn ship(source: &Client, target: &Client, ends: StreamEnds, shipment: &TransferRequest) -> Result<Transfer, Problem> {
+    let (near, far) = ends;
     /// Checks at compile time that a future is `Send`, since the host process runs both sides as
     /// tasks.
     fn sendable<F: Send>(future: F) -> F {

@@ -1,5 +1,5 @@
-//! Serves other hosts over the bulk connection: log entries, files of chapters, files that the log
-//! names, and, for voters, the authority's key and the keys of secrets.
+//! Serves other hosts over the bulk connection: log entries, files of chapters, and files that the
+//! log refers to. Voters also get the CA's key and the keys of secrets.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -28,12 +28,12 @@ use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
 
-/// Request of a voter for the authority's key.
+/// A voter's request for the CA's key.
 pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
-/// Request to the leader for a new authority; the name of the person follows. The answer is the
-/// key's hash.
+/// A request to the leader for a new CA, followed by the user's name. The answer is the hash of the
+/// new key.
 const WANTS_AUTHORITY: &[u8] = b"new-authority:";
-/// A request for a new authority that carries the caller's credential.
+/// A request for a new CA that carries the caller's credential.
 const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
 
 pub(crate) struct Source {
@@ -63,8 +63,7 @@ impl BulkSource for Source {
         offset: u64,
         max_bytes: usize,
     ) -> Result<FilePart, String> {
-        let file = (ChapterNumber::new(chapter), name);
-        fetch::file_part(&StdDisk, &self.host.data, file, offset, max_bytes)
+        fetch::file_part(&StdDisk, &self.host.data, ChapterNumber::new(chapter), name, offset, max_bytes)
     }
 
     fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
@@ -114,7 +113,8 @@ impl BulkSource for Source {
 }
 
 impl Source {
-    /// The leader submits this command as its own, so the rules cannot see which host asked.
+    /// Creates a new CA at another host's request. Sensor-only hosts are refused here: the leader
+    /// submits the command as its own, so the rules cannot see which host asked.
     fn rotate(&self, from: HostId, by: Caller) -> Result<Bytes, String> {
         if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
             return Err(Rejection::SensorOnly { host: from }.to_string());
@@ -123,7 +123,7 @@ impl Source {
     }
 }
 
-/// Asks the leader, another host, for a new authority.
+/// Asks the leader for a new CA, when the leader is another host.
 pub(crate) async fn ask_for_authority(
     host: &HostHandle,
     leader: HostId,

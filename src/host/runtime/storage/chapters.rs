@@ -31,13 +31,12 @@ use crate::runtime::handle::HostHandle;
 
 /// Pause after a failure, such as a full disk.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
-/// Entries between two pauses. Sealing a chapter of the usual size takes a second and a tenth of a
-/// core.
+/// How many entries are processed between two pauses. Sealing a chapter of the usual size takes a
+/// second and a tenth of a core.
 const STEP: u32 = 256;
-/// Length of such a pause.
+/// The pause after every `STEP` entries.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A request to the thread.
 pub(crate) enum ChapterRequest {
     Seal(Box<SealOrder>),
     Count(CountOrder),
@@ -48,8 +47,8 @@ pub(crate) enum ChapterRequest {
     Housekeeping(Housekeeping),
 }
 
-/// Sends requests to the thread. Few wait at once: one of each kind, and an erasure for each
-/// retention cut.
+/// Sends requests to the chapter thread. The queue stays short: one request of each kind, and an
+/// erasure for each retention cut.
 #[derive(Clone)]
 pub(crate) struct ChapterHandle(Sender<ChapterRequest>);
 
@@ -59,7 +58,6 @@ impl ChapterHandle {
     }
 }
 
-/// The thread's state.
 struct ChapterWorker {
     host: Arc<HostHandle>,
     history: History<StdDisk>,
@@ -67,7 +65,6 @@ struct ChapterWorker {
     tokio: Handle,
 }
 
-/// Starts the thread.
 pub(crate) fn start(
     host: Arc<HostHandle>,
     checkpoints: CheckpointHandle,
@@ -114,8 +111,7 @@ impl ChapterWorker {
     fn do_one(&self, order: &ChapterRequest) -> Result<(), ChapterError> {
         match order {
             ChapterRequest::Seal(order) => {
-                let log = (self.host.identity.cluster, &self.history);
-                let seal = seal::seal(&StdDisk, &self.host.data, log, order, &mut throttle())?;
+                let seal = seal::seal(&StdDisk, &self.host.data, self.host.identity.cluster, &self.history, order, &mut throttle())?;
                 tracing::info!(%seal, "chapter sealed");
                 self.host.inbox.answer(Input::Sealed { seal: Box::new(seal) });
             }
@@ -184,7 +180,7 @@ impl ChapterWorker {
         if let Some(answer) = answer { self.host.inbox.answer(answer); }
     }
 
-    /// Notes how much history this host has yet to fetch.
+    /// Publishes how many old chapters this host has yet to fetch.
     fn count_awaited(&self) {
         let is_awaited =
             |seal: &&Seal| matches!(chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter), Ok(true));
@@ -234,7 +230,7 @@ impl RepairSources for Others<'_> {
     }
 }
 
-/// Pauses after every [`STEP`] calls.
+/// Returns a closure that sleeps after every [`STEP`] calls.
 fn throttle() -> impl FnMut() {
     let mut steps = 0;
     move || {

@@ -46,7 +46,7 @@ impl RepairSource for Folder {
         let refused = |reason| BulkError::Refused { host: HOST, reason };
         // A large file comes in parts.
         let most = if name.ends_with(".zst") { 50 } else { 1 << 20 };
-        file_part(&StdDisk, &self.0, (chapter, name), offset, most).map_err(refused)
+        file_part(&StdDisk, &self.0, chapter, name, offset, most).map_err(refused)
     }
 }
 
@@ -195,7 +195,7 @@ impl Host {
             last: LogIndex::new(chapter * ENTRIES),
             previous: chapter::seals(&StdDisk, &self.data).unwrap().pop(),
         };
-        crate::seal::seal(&StdDisk, &self.data, (CLUSTER, &history), &order, &mut || {}).unwrap()
+        crate::seal::seal(&StdDisk, &self.data, CLUSTER, &history, &order, &mut || {}).unwrap()
     }
 
     fn repair(&self, repair_sources: &mut Others) -> anyhow::Result<()> {

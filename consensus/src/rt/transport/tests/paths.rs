@@ -7,12 +7,12 @@ fn address(text: &str) -> SocketAddr {
 }
 
 /// A host that also listens at 127.0.1.`id`.
-fn with_further(authority: &Authority, id: u8, peer: (u64, SocketAddr)) -> (Node, Arc<Paths>) {
+fn with_further(authority: &Authority, id: u8, peer: u64, peer_address: SocketAddr) -> (Node, Arc<Paths>) {
     let services = Services::default();
     let paths = Arc::clone(&services.paths);
     paths.offer(vec![(Ipv4Addr::new(127, 0, 1, id), 0).into()]);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    (Node::start_serving(listener, host(id.into()), [(host(peer.0), peer.1)], authority.tls(id.into()), services), paths)
+    (Node::start_serving(listener, host(id.into()), [(host(peer), peer_address)], authority.tls(id.into()), services), paths)
 }
 
 async fn own_address(paths: &Paths) -> SocketAddr {
@@ -58,10 +58,10 @@ async fn talk(one: &mut Node, two: &mut Node) {
 #[tokio::test(flavor = "multi_thread")]
 async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
     let authority = Authority::new();
-    let (mut one, paths_of_one) = with_further(&authority, 1, (2, nowhere()));
+    let (mut one, paths_of_one) = with_further(&authority, 1, 2, nowhere());
     let (plug, is_up) = watch::channel(true);
     let configured = cable(one.transport.address(), is_up).await;
-    let (mut two, paths) = with_further(&authority, 2, (1, configured));
+    let (mut two, paths) = with_further(&authority, 2, 1, configured);
     talk(&mut one, &mut two).await;
     assert_eq!(paths.route(host(1), configured), configured);
     assert_eq!(paths_of_one.further()[&host(2)], [own_address(&paths).await]);
@@ -78,8 +78,8 @@ async fn hosts_go_on_at_a_further_address_and_return_to_the_configured_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_remembered_address_serves_when_the_configured_one_never_works() {
     let authority = Authority::new();
-    let (mut one, paths_of_one) = with_further(&authority, 1, (2, nowhere()));
-    let (mut two, paths) = with_further(&authority, 2, (1, nowhere()));
+    let (mut one, paths_of_one) = with_further(&authority, 1, 2, nowhere());
+    let (mut two, paths) = with_further(&authority, 2, 1, nowhere());
     paths.learn(host(1), vec![own_address(&paths_of_one).await]);
     one.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
@@ -88,7 +88,7 @@ async fn a_remembered_address_serves_when_the_configured_one_never_works() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_addresses_of_members_get_a_handshake_at_a_further_address() {
     let authority = Authority::new();
-    let (mut one, paths) = with_further(&authority, 1, (2, nowhere()));
+    let (mut one, paths) = with_further(&authority, 1, 2, nowhere());
     let further = own_address(&paths).await;
     let of_two = address("127.0.1.2:7100");
     paths.learn(host(2), vec![of_two]);
@@ -127,8 +127,8 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_that_has_moved_is_found_at_the_address_in_the_configuration() {
     let authority = Authority::new();
-    let (mut one, _) = with_further(&authority, 1, (2, nowhere()));
-    let (mut two, paths) = with_further(&authority, 2, (1, nowhere()));
+    let (mut one, _) = with_further(&authority, 1, 2, nowhere());
+    let (mut two, paths) = with_further(&authority, 2, 1, nowhere());
     paths.set_named([(host(1), one.transport.address())].into());
     talk(&mut one, &mut two).await;
     assert_eq!(paths.route(host(1), nowhere()), one.transport.address());

@@ -12,6 +12,9 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 use crate::decide::{Refused, Unprobed};
 
+/// A probed address and the MAC address that answered for it.
+type ProbeAnswer = (IpAddr, Mac);
+
 /// The smallest assignable range from which control addresses are picked. A smaller one may belong
 /// to a single machine, so the whole network is used instead.
 const MIN_CONTROL_SPAN: u128 = 8;
@@ -62,12 +65,8 @@ impl Compute {
 
     /// Whether an answer is meaningless because its sender also answered for the control addresses,
     /// as listed in `of_controls`.
-    pub fn is_answer_of_proxy(
-        &self,
-        network: &ServerNetwork,
-        (address, mac): (IpAddr, Mac),
-        of_controls: &[(IpAddr, Mac)],
-    ) -> bool {
+    pub fn is_answer_of_proxy(&self, network: &ServerNetwork, answer: ProbeAnswer, of_controls: &[(IpAddr, Mac)]) -> bool {
+        let (address, mac) = answer;
         let mut others = self.control_addresses(network);
         others.retain(|control| *control != address);
         let answered = others.iter().filter(|control| of_controls.contains(&(**control, mac))).count();

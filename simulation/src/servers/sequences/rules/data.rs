@@ -1,5 +1,5 @@
-//! Rule 1: the newest write exists, unless its disk is gone or a person has given it up. Data that
-//! is left behind is an alert.
+//! Rule 1: the newest write exists, unless its disk is gone or a user has given it up. Data that is
+//! left behind raises an alert.
 
 use log_format::event::{TaskKind, RecoveryPoint, SnapshotPurpose, Step};
 use log_format::ids::HostId;
@@ -16,8 +16,8 @@ fn holdings(store: &Store) -> impl Iterator<Item = Write> {
 }
 
 impl World {
-    /// Every server on the network acknowledges one write. The volumes of a removed host were named
-    /// by the question before its removal, and count no more.
+    /// Makes every server on the network acknowledge one write. The volumes of a removed host no
+    /// longer count, since the prompt before its removal listed them.
     pub(super) fn write(&mut self) {
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
             let cluster = if side == Side::Source { &mut self.source } else { &mut self.site };
@@ -55,7 +55,8 @@ impl World {
     }
 
     /// Whether a server is being deleted, or is one that the site gives up with its failback.
-    fn is_going(&self, (side, id): ServerKey) -> bool {
+    fn is_going(&self, key: ServerKey) -> bool {
+        let (side, id) = key;
         let state = self.state(side);
         self.is_deleted((side, id))
             || state.source_server(id).is_some_and(|server| server.returning.is_some())
@@ -116,7 +117,8 @@ impl World {
         }
     }
 
-    /// A person who rolls a server back has given up what it held.
+    /// Follows a task's effect on a server's data. A user who rolls a server back has given up what
+    /// it held.
     pub(super) fn follow_data(&mut self, server: ServerKey, task: &Task) {
         if matches!(task.work, TaskKind::Rollback { .. }) && !task.is_failback() {
             let before = self.state(server.0).point(server.1, task.point(), &task.at).cloned();
@@ -150,7 +152,8 @@ impl World {
         self.check_writes(Check::WriteLost, &all, &[], "is on no disk");
     }
 
-    /// Checks that `held` has every write that is owed. Data in `exempted` covers a write as well.
+    /// Checks that `held` has every write that must still exist. Data in `exempted` covers a write
+    /// as well.
     fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Exemption)], problem: &str) {
         let writes = &self.judge.writes;
         let missing = writes.owed().filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
@@ -182,7 +185,7 @@ impl World {
         }
         for (side, host, disk) in self.disks() {
             let state = self.state(side);
-            // The alert about a host that is away, or a task that is open, stands for its data.
+            // The alert about an absent host, or an open task, also covers that host's data.
             for (id, write) in disk.holdings() {
                 if !self.cluster(side).follows(host) {
                     exempted.push((write, Exemption::HostAway));

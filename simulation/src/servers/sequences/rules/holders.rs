@@ -15,7 +15,8 @@ use crate::servers::sequences::{Check, Exemption};
 /// A server on the network, with its settings and the MAC address of its first NIC.
 pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
-fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
+fn addresses<'a>(online: &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
+    let (_, definition, mac) = online;
     let configured = definition.addresses().map(|nic| AllowedAddress::Range(nic.address.addr().into()));
     let has_nic = definition.nic.is_some();
     let allowed = if has_nic { ServerOption::allowed_addresses(&definition.options) } else { None };
@@ -40,8 +41,8 @@ impl World {
         }
     }
 
-    /// A server that may call only at home has that filter, wherever it runs by now. The order does
-    /// not reach a host that is away, but a filter that was once seen must stay.
+    /// Checks that a server which is restricted to domestic calls has that filter, wherever it now
+    /// runs. The order does not reach an absent host, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
         let seen = |(guest, definition, _): OnlineServer<'_>| {
             (guest, definition.name.clone(), ServerOption::home_only(&definition.options).is_some())
@@ -75,7 +76,8 @@ impl World {
         }
     }
 
-    /// Notes a restore or an import, and checks that it keeps the trunks that nobody else has.
+    /// Records a restore or an import, and checks that it keeps the trunks that no other server
+    /// has.
     pub(in crate::servers::sequences) fn note_copy(
         &mut self,
         new: ServerKey,
@@ -115,7 +117,8 @@ impl World {
         self.judge.ancestors.insert(new, ancestor);
     }
 
-    /// The site's server has the account of the source's, unless a person starts a deleted one.
+    /// Records that the site's server has the trunk account of the source's server, unless a user
+    /// starts a deleted one.
     pub(super) fn note_twin_at_site(&mut self, id: ServerId) {
         let new = (Side::Site, id);
         let of = (Side::Source, other_id(id));
@@ -123,12 +126,10 @@ impl World {
         self.judge.ancestors.insert(new, self.ancestor(of));
     }
 
-    /// The provider has allowed a server an address, which another one may have.
-    pub(in crate::servers::sequences) fn note_sharing(
-        &mut self,
-        (side, id): ServerKey,
-        address: AllowedAddress,
-    ) {
+    /// Records that the provider has allowed a server an address, which another server may have
+    /// too.
+    pub(in crate::servers::sequences) fn note_sharing(&mut self, key: ServerKey, address: AllowedAddress) {
+        let (side, id) = key;
         let has_it = |spec: &ServerSpec| {
             let configured = spec.addresses().map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
             let macs = spec.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
@@ -143,7 +144,7 @@ impl World {
         }
     }
 
-    /// The servers on the network, and perhaps those that are unplugged.
+    /// The servers on the network, and with `with_unplugged` also the unplugged ones.
     pub(super) fn online_servers(&self, with_unplugged: bool) -> impl Iterator<Item = OnlineServer<'_>> {
         self.judge.guests.keys().filter_map(move |guest @ (side, host, id)| {
             let engine = self.cluster(*side).site.engines.get(host)?;
@@ -191,7 +192,8 @@ impl World {
         }
     }
 
-    /// Each server that keeps an address announced counts, so that one's exemption covers no other.
+    /// The addresses that are announced twice. Every server that keeps an address announced counts,
+    /// so that one server's exemption covers no other.
     fn announced_twice(&self) -> Vec<(Check, String, Option<Exemption>)> {
         let announced = self.source.announced();
         let all = || {

@@ -1,4 +1,5 @@
-//! Rule 5: what was stopped, suspended or deleted never runs by itself. And what should run, does.
+//! Rule 5: a stopped, suspended or deleted server never starts by itself, and a server that should
+//! run does run.
 
 use std::time::Duration;
 
@@ -16,15 +17,15 @@ use crate::servers::sequences::{Check, Exemption};
 const IN_FLIGHT: Duration = Duration::from_secs(3);
 /// How long a host waits for the others before it starts servers alone, as the manual says.
 const ALONE_AFTER: Duration = Duration::from_secs(30);
-/// How long source and site take to agree once they reach each other: two visits and a stop.
+/// How long source and site take to agree once they reach each other: two polls and a stop.
 const AGREEING: Duration = Duration::from_secs(14);
 
-/// What people want of a server.
+/// The power state that users want for a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::servers::sequences) enum DesiredPower {
     On,
     Off,
-    /// Either is right, until the cluster has come to rest.
+    /// Both on and off are correct, until the cluster has come to rest.
     Unknown,
 }
 
@@ -36,7 +37,7 @@ impl World {
     pub(in crate::servers::sequences) fn set_desired_power(&mut self, server: ServerKey, desired_power: DesiredPower) {
         let (side, id) = server;
         let at_source = (Side::Source, other_id(id));
-        // A person at the site may overrule the source, and cannot stop a failback.
+        // A user at the site may overrule the source, but cannot stop a failback.
         let is_returning =
             self.source.state().open_tasks().any(|task| task.is_failback() && task.server() == Some(at_source.1));
         let is_overruled = desired_power != DesiredPower::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
@@ -49,7 +50,8 @@ impl World {
         self.note_change(server);
     }
 
-    pub(in crate::servers::sequences) fn note_change(&mut self, (side, id): ServerKey) {
+    pub(in crate::servers::sequences) fn note_change(&mut self, key: ServerKey) {
+        let (side, id) = key;
         if side == Side::Source {
             self.judge.changed_at.insert(id, self.now);
         }
@@ -64,7 +66,7 @@ impl World {
             && self.server(server).is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
     }
 
-    /// Whether a server is one of a customer that a person has removed.
+    /// Whether a server belongs to a customer that a user has removed.
     pub(super) fn was_given_up(&self, server: ServerKey) -> bool {
         self.judge.given_up.contains(&server)
     }
@@ -199,7 +201,8 @@ impl World {
             self.set_desired_power((side, id), desired_power);
             self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         } else if task.work == TaskKind::Delete && task.result_of(Step::Stop).is_none() {
-            // Command and alert ask for that, since the server may still run there.
+            // The command and the alert both ask for this, since the server may still run on that
+            // host.
             self.set_power_if_cut(side, task.at.host);
         }
     }
@@ -215,7 +218,7 @@ impl World {
         self.judge.changed_at.get(&id).is_none_or(|at| *at < self.link.visits.0)
     }
 
-    /// Whether source and site have had the time to agree since then.
+    /// Whether source and site have had the time to agree after `since`.
     pub(super) fn has_heard_site_since(&self, since: Duration) -> bool {
         let led_since = self.source.machines.values().filter_map(|machine| machine.in_majority_since).min();
         self.link
@@ -224,7 +227,7 @@ impl World {
             .is_some_and(|(up, led)| up.max(led).max(since) + AGREEING <= self.now)
     }
 
-    /// Whether a host could know at a time that the site had taken a server over `since`.
+    /// Whether a host could know at time `at` of a takeover that the site made at time `since`.
     pub(super) fn could_know_of_takeover(&self, host: HostId, since: Duration, at: Duration) -> bool {
         let (Some(machine), Some(up)) = (self.source.machines.get(&host), self.link.up_since) else {
             return false;
@@ -270,7 +273,8 @@ impl World {
         }
     }
 
-    fn judge_start(&mut self, (side, host, id): Guest) -> Option<Exemption> {
+    fn judge_start(&mut self, guest: Guest) -> Option<Exemption> {
+        let (side, host, id) = guest;
         let machine = self.cluster(side).machines.get(&host)?;
         let server = (side, id);
         // The engine service starts only servers that no other host has, so this exempts no
@@ -374,7 +378,7 @@ impl World {
 
     fn desire_current_power(&mut self, server: ServerKey, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
-        // Only its source can end the stop that it has caused, once they are paired again.
+        // Only the source can end a stop that it has caused, once the clusters are paired again.
         let is_held = self.site.state().reported_state_of(server.1).is_some_and(|told| told.is_stopped_here);
         if server.0 == Side::Source
             || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
@@ -384,7 +388,8 @@ impl World {
         }
     }
 
-    pub(super) fn is_busy(&self, (side, id): ServerKey) -> bool {
+    pub(super) fn is_busy(&self, key: ServerKey) -> bool {
+        let (side, id) = key;
         let is_returning = side == Side::Site
             && self.site.state().source_server(id).is_some_and(|server| server.returning.is_some());
         is_returning || self.state(side).open_tasks().any(|task| task.server() == Some(id))

@@ -1,5 +1,6 @@
-//! A server runs only if phones reach it: through its forwards, and under the names of its
-//! certificate. These come back with it, or an alert says that they have not.
+//! A server counts as running only if phones reach it: through its port forwards, and under the
+//! names of its certificate. Forwards and names come back with the server, or an alert reports that
+//! they have not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,7 +14,7 @@ use crate::servers::sequences::Check;
 use crate::servers::sequences::messages::has_trunks;
 use crate::servers::sequences::world::{ServerKey, Side, World};
 
-/// What people have given a server of the source, or the one that it was restored from.
+/// What users have given a server of the source, or the server that it was restored from.
 #[derive(Clone, Default)]
 struct Given {
     forwards: BTreeSet<(IpAddr, Forward)>,
@@ -25,7 +26,8 @@ struct Given {
 struct Name {
     /// The server that has the name, and that server's owner.
     holder: Option<(ServerId, String)>,
-    /// The addresses to which it may lead; `None` for a time in which its server had none.
+    /// The addresses to which the name may resolve; `None` for a time in which its server had no
+    /// address.
     addresses: BTreeSet<Option<IpAddr>>,
 }
 
@@ -47,7 +49,7 @@ fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
 }
 
 impl World {
-    /// A person has looked at a server's forwards, and has changed them.
+    /// Records that a user has reviewed and changed a server's forwards.
     pub(in crate::servers::sequences) fn note_forwards(&mut self, id: ServerId) {
         let now =
             self.source.state().server(id).map(|server| forwards_in(&server.profile).collect()).unwrap_or_default();
@@ -58,7 +60,8 @@ impl World {
         }
     }
 
-    pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
+    pub(in crate::servers::sequences) fn note_name(&mut self, key: ServerKey, name: String) {
+        let (side, id) = key;
         if side == Side::Source && let Some(server) = self.source.state().server(id) {
             let holder = Some((id, server.profile.customer.clone()));
             self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
@@ -66,7 +69,8 @@ impl World {
         }
     }
 
-    /// A copy needs what its original has. One from a file knows only what the file has.
+    /// Records that a copy needs what its original has. A copy from a file inherits only what the
+    /// file has.
     pub(in crate::servers::sequences) fn note_inherited_grants(
         &mut self,
         new: ServerKey,
@@ -94,13 +98,14 @@ impl World {
             && self.judge.grants.servers.get(&server.id).is_some_and(|options| !options.forwards.iter().all(is_held))
     }
 
-    /// Forwards at a host's own address follow that host to its next one.
+    /// Whether a host with this address was renumbered. Forwards at a host's own address follow it
+    /// to its new address.
     fn is_renumbered(&self, address: IpAddr) -> bool {
         self.source.state().network_with(address).is_none()
     }
 
-    /// A name passes by itself only to a server to which it resolves, and never to another
-    /// customer.
+    /// Checks that a name passes automatically only to a server to which it resolves, and never to
+    /// another customer.
     pub(super) fn watch_names(&mut self) {
         let state = self.source.state();
         let mut findings = Vec::new();
@@ -109,7 +114,7 @@ impl World {
             let before =
                 std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.customer.clone())));
             let Some(holder) = now else {
-                // A change of owner has taken it, so no later copy of that server needs it.
+                // A change of owner has removed the name, so no later copy of that server needs it.
                 if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
                     for options in self.judge.grants.servers.values_mut() {
  options.names.remove(name);
@@ -175,7 +180,7 @@ impl World {
         }
     }
 
-    /// A drain names each server that phones reach only through its host.
+    /// Checks that a drain names each server that phones reach only through its host.
     pub(super) fn check_drains(&mut self) {
         let state = self.source.state();
         let announced = self.source.announced();
