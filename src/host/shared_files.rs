@@ -28,7 +28,7 @@ pub const MAX_FILE_BYTES: usize = 64 << 20;
 const MAX_FILES: usize = 256;
 /// Maximum size of all files together.
 const MAX_BYTES: u64 = 512 << 20;
-/// How long a file is kept before an event refers to it: that event may still be on its way.
+/// How long a file is kept while no event refers to it, since that event may still be on its way.
 const UNREFERENCED_FOR: Duration = Duration::from_secs(3_600);
 /// The folder below the data directory.
 pub const FOLDER: &str = "files";
@@ -39,22 +39,22 @@ pub struct SharedFiles {
     folder: PathBuf,
     /// Disk space that is reserved for the log.
     limits: SpaceLimits,
-    /// Held while a file is written, so that the limits hold.
+    /// Locked while a file is written, so that concurrent writes cannot exceed the limits.
     writing: Mutex<()>,
 }
 
 /// Why a shared file cannot be read or stored.
 #[derive(Debug, Error)]
 pub enum SharedFileError {
-    /// It was neither stored nor fetched yet.
+    /// The file has not been stored or fetched yet.
     #[error("file {0} is missing; this host fetches it from the others")]
     Missing(FileDigest),
-    /// Its bytes do not match its name.
+    /// The file's contents do not match the hash in its name.
     #[error("file {0} was damaged on the disk; this host fetches it again")]
     Damaged(FileDigest),
     #[error("the file has {0} bytes; the maximum is {MAX_FILE_BYTES}")]
     TooLarge(usize),
-    /// There is no room for another one.
+    /// Another file would exceed the limit on the number or total size of files.
     #[error(
         "no room for another file beside {files} files with {bytes} bytes; use fewer feeds, or wait an hour if some were \
          just replaced"
@@ -62,13 +62,12 @@ pub enum SharedFileError {
     Full {
         /// Number of stored files.
         files: usize,
-        /// Their size together.
+        /// The total size of the stored files.
         bytes: u64,
     },
     /// The remaining disk space is reserved for the log.
     #[error("the disk with {} is nearly full; free some space", .0.display())]
     DiskLow(PathBuf),
-    /// A file operation failed.
     #[error("{operation} {}: {source}", path.display())]
     Io {
         operation: &'static str,
@@ -98,7 +97,7 @@ impl SharedFiles {
         self.write(file.digest, bytes).map(|()| file).map_err(self.failed("write", file.digest))
     }
 
-    /// Reads a file and compares it with its name. Removes it if it is damaged.
+    /// Reads a file and verifies it against the hash in its name. A damaged file is removed.
     pub fn get(&self, digest: FileDigest) -> Result<Vec<u8>, SharedFileError> {
         let path = self.path(digest);
         let bytes = match fs::read(&path) {
@@ -144,7 +143,7 @@ impl SharedFiles {
         let is_over = |entry: &DirEntry| {
             let age = entry.metadata().and_then(|found| found.modified()).map(|at| at.elapsed());
             let is_named = entry.file_name().to_str().is_some_and(|name| names.contains(name));
-            // A file from the future is kept: the clock was set back.
+            // A file with a modification time in the future is kept, since the clock was set back.
             !is_named && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
         };
         let over = self.entries().filter(is_over);
@@ -169,7 +168,7 @@ impl SharedFiles {
 
     fn write(&self, digest: FileDigest, bytes: &[u8]) -> io::Result<()> {
         fs::create_dir_all(&self.folder)?;
-        // A draft that is left behind is removed as unreferenced.
+        // A temporary file that is left behind is later removed as unreferenced.
         whole_file::replace(&self.path(digest), bytes, whole_file::PRIVATE)
     }
 

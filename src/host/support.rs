@@ -1,4 +1,4 @@
-//! Notes of remote support on their way to the audit log.
+//! Queues notes about remote support for the audit log.
 //!
 //! Support is often needed while the host or its cluster is down. So `palisade support` leaves each
 //! note as a file in the data directory, and the host submits it when it can.
@@ -26,7 +26,7 @@ const FOLDER: &str = "support";
 /// The maximum number of waiting notes. Beyond this, support can only be closed.
 const MAX_WAITING: usize = 1_000;
 
-/// What happened.
+/// The kind of event that a note about remote support records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     /// The machine was opened to remote support.
@@ -40,15 +40,15 @@ pub enum Step {
 /// One step of remote support, on its way to the audit log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// Makes a repeated submission harmless.
+    /// The id of the note's command, which makes a repeated submission harmless.
     pub id: CommandId,
     pub at: Timestamp,
     pub step: Step,
-    /// The administrator who opened or closed, or the key that signed in.
+    /// The administrator who opened or closed remote support, or the key that signed in.
     pub by: String,
     /// The address from which the step was taken.
     pub from: IpAddr,
-    /// Key, account and end of the opening.
+    /// The key, the account and the expiry of the support access.
     pub detail: String,
 }
 
@@ -71,7 +71,8 @@ impl Note {
         read().with_context(|| format!("read {}", file.display()))
     }
 
-    /// The event of something that changed only one host. `projections::audit` knows these routes.
+    /// Builds the audit event, as for a request that changed only one host. `projections::audit`
+    /// knows these routes.
     pub(crate) fn event(&self) -> RequestNoted {
         let text = |text: &str| Text::new(text.as_bytes());
         let route = match self.step {

@@ -26,15 +26,15 @@ use super::identity::{Addresses, CertificateFiles};
 use super::inbox::Inbox;
 use super::state::SharedState;
 
-/// How many entries a reader may be behind. Readers further behind must load their data again.
+/// How many entries a reader of recent events may lag behind. A reader that lags further must load
+/// its data again.
 const TAIL: u64 = 10_000;
-/// Bytes of the log read at once.
+/// How many bytes of the log are read at once.
 const TAIL_BYTES: u64 = 1 << 20;
 
 /// What the services and tasks of a host share.
 pub(crate) struct HostHandle {
     pub(crate) identity: WalIdentity,
-    /// The data directory.
     pub(crate) data: PathBuf,
     pub(crate) addresses: Addresses,
     pub(crate) paths: Arc<Paths>,
@@ -65,17 +65,16 @@ impl HostHandle {
         self.state.cluster.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The host that leads, as far as this one knows.
+    /// The current leader, as far as this host knows.
     pub(crate) fn leader(&self) -> Option<HostId> {
         self.overview().as_ref().and_then(|overview| overview.leader)
     }
 
-    /// Whether this host leads.
     pub(crate) fn is_leader(&self) -> bool {
         self.leader() == Some(self.identity.host)
     }
 
-    /// The cluster's state for people and webhooks.
+    /// The cluster's state, as the API and webhooks show it.
     pub(crate) fn cluster(&self) -> ClusterView {
         // The overview is cloned, so that its lock is free while this waits for the read models.
         // Otherwise the driver would have to wait for both.
@@ -116,7 +115,8 @@ impl HostHandle {
         by: Caller,
         body: CommandBody,
     ) -> Result<Accepted, SubmitError> {
-        // A removed host never gets an outcome, and an unknown outcome would mislead.
+        // Refuse at once: a removed host never gets an outcome, and "outcome unknown" would
+        // mislead.
         if self.overview().as_ref().is_some_and(|overview| overview.is_removed) {
             return Err(SubmitError::NoLeader { hint: None });
         }
@@ -127,7 +127,7 @@ impl HostHandle {
         }
         match outcome.await {
             Ok(Outcome::Committed { index }) => Ok(Accepted { index }),
-            Ok(Outcome::Rejected(refusal)) => Err(SubmitError::Rejected(self.explained(refusal))),
+            Ok(Outcome::Rejected(refusal)) => Err(SubmitError::Rejected(self.explain_refusal(refusal))),
             Ok(Outcome::Busy) if self.leader().is_none() => Err(SubmitError::NoLeader { hint: None }),
             Ok(Outcome::Busy) => Err(SubmitError::Busy),
             Ok(Outcome::Unknown) | Err(_) => Err(SubmitError::Unknown),
@@ -136,7 +136,7 @@ impl HostHandle {
 
     /// Explains a refusal by an older leader, which calls a command malformed if it does not know
     /// its kind.
-    fn explained(&self, refusal: Refusal) -> Refusal {
+    fn explain_refusal(&self, refusal: Refusal) -> Refusal {
         if refusal.code != "malformed" { return refusal; }
         let older = self.overview().as_ref().and_then(|overview| {
             let leader = overview.hosts.iter().find(|host| Some(host.host) == overview.leader)?;
@@ -153,8 +153,8 @@ impl HostHandle {
         })
     }
 
-    /// Waits until the read models have all that the cluster had committed at the call. `None`: no
-    /// majority confirmed that in time.
+    /// Waits until the read models contain everything that the cluster had committed at the time of
+    /// the call. Returns `None` if no majority confirmed that in time.
     pub(crate) async fn confirm(&self) -> Option<LogIndex> {
         let (ticket, confirmed) = self.state.expect_read();
         if self.inbox.offer(Input::Read { ticket }).is_err() {
@@ -209,7 +209,8 @@ impl HostHandle {
         self.addresses.of(host, said)
     }
 
-    /// Opens a bulk connection to another host, at a further address while `address` does not work.
+    /// Opens a bulk connection to another host. While `address` does not work, it uses one of the
+    /// host's other addresses.
     pub(crate) async fn connect(&self, host: HostId, address: SocketAddr) -> anyhow::Result<BulkClient> {
         let tls = self.certificate.tls()?;
         Ok(BulkClient::connect(&tls, self.identity, host, self.paths.route(host, address)).await?)

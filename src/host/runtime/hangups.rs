@@ -1,5 +1,5 @@
-//! SIGHUP has two meanings: reload, and the terminal has closed. A host that was started in a
-//! terminal ends with it, unless `nohup` started it.
+//! Handles SIGHUP, which means either "reload" or "the terminal has closed". A host that was
+//! started in a terminal ends when the terminal closes, unless `nohup` started it.
 
 use std::fs::{self, File};
 
@@ -35,7 +35,8 @@ fn has_terminal() -> bool {
     File::open("/dev/tty").is_ok()
 }
 
-/// SIGHUP is the lowest bit of the mask of ignored signals (proc(5)).
+/// Whether the process ignores SIGHUP, which is the lowest bit in the mask of ignored signals
+/// (proc(5)).
 fn is_ignored(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)

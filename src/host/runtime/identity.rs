@@ -30,7 +30,7 @@ impl Addresses {
         }
     }
 
-    /// A member's address. The one in the log is newer than the start-up configuration.
+    /// A member's address. The address in the log takes precedence over the start-up configuration.
     pub(crate) fn of(&self, host: HostId, said: Option<SocketAddr>) -> Option<SocketAddr> {
         said.or_else(|| self.configured.get(&host).copied())
     }
@@ -85,19 +85,19 @@ impl CertificateFiles {
         Ok(PeerTls { ca_pem: read(&self.ca)?, cert_pem: read(&self.certificate)?, key_pem: read(&self.key)? })
     }
 
-    /// Replaces the trusted authorities alone.
+    /// Replaces only the file of trusted CAs.
     pub(crate) fn replace_authorities(&self, ca_pem: &[u8]) -> anyhow::Result<()> {
         write_fresh(&self.ca, ca_pem)?;
         rename(&fresh(&self.ca), &self.ca)
     }
 
-    /// Ends a replacement that a crash interrupted.
+    /// Completes or undoes a replacement that a crash interrupted.
     pub(crate) fn finish_replacement(&self) -> anyhow::Result<()> {
         let new_key = fresh(&self.key);
         let new_certificate = fresh(&self.certificate);
         if new_key.exists() {
-            // The certificate is removed first. Left alone, it would look like a replacement whose
-            // key was already renamed.
+            // Remove the new certificate first. Without the new key beside it, it would look like a
+            // replacement whose key was already renamed.
             remove(&new_certificate)?;
             return remove(&new_key);
         }
@@ -134,7 +134,7 @@ pub(crate) fn remove(path: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Where the next version of a file is written.
+/// The path to which the next version of a file is written.
 fn fresh(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".new");

@@ -1,6 +1,7 @@
-//! The driver's inbox: a queue from many threads and tasks to the driver's thread, emptied at once.
-//! A sender wakes the driver only if it sleeps, so that senders need no system call under load.
-//! While the leader gathers a group, commands do not wake it at all.
+//! The driver's inbox: a queue from many threads and tasks to the driver's thread, which drains it
+//! in batches. A sender wakes the driver only if it sleeps, so that senders need no system call
+//! under load. While the leader collects a group of commands, further commands do not wake it at
+//! all.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -21,7 +22,6 @@ const CAPACITY_FOR_OBSERVATIONS: usize = 12_288;
 /// A message for the driver.
 #[derive(Debug)]
 pub(crate) enum Message {
-    /// An input for the node.
     Input(Input),
     /// An event of the transport.
     Peer(PeerEvent),
@@ -32,7 +32,6 @@ pub(crate) enum Message {
 /// Why an input was not accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum InboxError {
-    /// The inbox is full.
     Full,
     /// The driver has ended.
     Gone,
@@ -44,7 +43,8 @@ pub(crate) enum Commands {
     /// A command wakes the driver, like every other message.
     #[default]
     Wake,
-    /// A command waits for the next other message, or for the driver's timeout.
+    /// A command stays queued until another kind of message arrives, or the driver's timeout
+    /// expires.
     Wait,
 }
 
@@ -65,9 +65,9 @@ struct Shared {
 #[derive(Default)]
 struct Queue {
     messages: VecDeque<Message>,
-    /// The driver must check the log's writer.
+    /// Whether the driver was woken to check the log's writer.
     is_woken: bool,
-    /// The driver sleeps.
+    /// Whether the driver is asleep, waiting for a message.
     is_awaited: bool,
     commands: Commands,
     is_closed: bool,
@@ -94,8 +94,8 @@ impl Inbox {
         Ok(())
     }
 
-    /// Delivers the result of work that the driver has requested. Even a full inbox takes it, since
-    /// few such requests are open.
+    /// Delivers the result of work that the driver has requested. Even a full inbox accepts it,
+    /// since few such requests are open.
     pub(crate) fn answer(&self, input: Input) {
         let queue = self.0.lock();
         if !queue.is_closed {
@@ -121,7 +121,7 @@ impl transport::Inbox for Inbox {
     fn deliver(&self, event: PeerEvent) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
             loop {
-                // Created before the check, so that no notification is missed.
+                // Register for the notification before checking for space, so that none is missed.
                 let room = self.0.room.notified();
                 {
                     let queue = self.0.lock();
@@ -139,7 +139,7 @@ impl transport::Inbox for Inbox {
 }
 
 impl Receiver {
-    /// Waits for a message, a wake-up or the end of this time. Returns at most `most` messages.
+    /// Waits for a message, a wake-up or the timeout. Returns at most `most` messages.
     pub(crate) fn take(&self, within: Duration, commands: Commands, most: usize) -> Vec<Message> {
         let mut queue = self.0.lock();
         if queue.messages.is_empty() && !queue.is_woken && !within.is_zero() {

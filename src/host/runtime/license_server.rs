@@ -12,7 +12,7 @@ use super::handle::HostHandle;
 
 /// The timeout for a download. The file is small, and an administrator waits for it.
 const WITHIN: Duration = Duration::from_secs(15);
-/// Stands for the licence's key in a URL.
+/// The placeholder for the licence's key in a URL.
 const KEY: &str = "{key}";
 
 /// The licence server of this host's configuration.

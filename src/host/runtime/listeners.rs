@@ -12,11 +12,11 @@ use config::Config;
 use super::sensing::hep;
 use super::supervisor;
 
-/// How long to wait for a previous process that still has a port.
+/// How long to wait for a previous process to release a port.
 const BIND_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for an address: DHCP and spanning trees take up to a minute or two at boot.
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(600);
-/// How often to try again.
+/// The pause between two attempts to bind.
 const BIND_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct Listeners {

@@ -1,5 +1,5 @@
-//! What the kernel says about this machine: its network devices, and the programs that listen on
-//! SIP ports.
+//! Asks the kernel for this machine's network devices, and for the programs that listen on SIP
+//! ports.
 
 #![expect(clippy::disallowed_methods, reason = "a shell: reads the kernel's tables below /proc")]
 
@@ -36,7 +36,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 pub(crate) struct Machine {
     /// The devices that the sensor watches.
     watched: Vec<String>,
-    /// SIP ports of this host, beside those of the cluster.
+    /// This host's SIP ports in addition to those of the cluster.
     ports: Vec<PortRange>,
 }
 
@@ -51,8 +51,8 @@ impl Machine {
         Self { watched, ports: configured.copied().chain([USUAL_PORTS]).collect() }
     }
 
-    /// Asks the kernel; `sip_ports` are those of the cluster. `programs` names the programs that
-    /// have sockets open, which may take a second.
+    /// Lists the devices and the SIP listeners. `sip_ports` are those of the cluster. `programs`
+    /// finds the programs that own sockets, which may take a second.
     pub(crate) fn inspect(
         &self,
         sip_ports: &[PortRange],
@@ -87,7 +87,8 @@ impl Machine {
     }
 }
 
-/// One row for each port, protocol and program, though it listens on several addresses.
+/// Builds one row for each port, protocol and program, even if the program listens on several
+/// addresses.
 fn listeners(
     sockets: &BTreeMap<u64, (u16, ListenerProtocol)>,
     programs: &BTreeMap<u64, String>,
@@ -101,7 +102,8 @@ fn listeners(
     rows.into_iter().take(MAX_LISTENERS).collect()
 }
 
-/// Names programs through a worker: the host itself may not look at the open files of others.
+/// Finds the programs that own sockets. It uses a worker process, since the host itself may not
+/// inspect other processes' open files.
 pub(crate) struct Survey(Mutex<Arc<Workers>>);
 
 impl Survey {
@@ -154,7 +156,7 @@ fn programs(mut wanted: BTreeSet<u64>) -> BTreeMap<u64, String> {
     programs
 }
 
-/// The inode in `socket:[4711]`.
+/// Parses the inode from a link target such as `socket:[4711]`.
 fn socket_inode(target: &Path) -> Option<u64> {
     target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
 }

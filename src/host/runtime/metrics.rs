@@ -1,5 +1,5 @@
-//! Counters for monitoring, kept by sensors and firewall since the start. No decision depends on
-//! them.
+//! Counters for monitoring, which sensors and firewall update from the host's start on. No decision
+//! depends on them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +19,6 @@ use crate::runtime::locks::lock;
 const BOUNDS_US: [u64; 13] =
     [100, 250, 500, 1_000, 2_000, 3_500, 5_000, 10_000, 25_000, 50_000, 100_000, 500_000, 2_500_000];
 
-/// All counters.
 #[derive(Default)]
 pub(crate) struct MonitoringCounters {
     /// How often each rule triggered, and when last.
@@ -68,7 +67,7 @@ impl MonitoringCounters {
         lock(&self.delays).note(delay);
     }
 
-    /// The firewall's counters, to update them.
+    /// Locks the firewall's counters for an update.
     pub(crate) fn firewall(&self) -> MutexGuard<'_, FirewallCounters> {
         lock(&self.firewall)
     }
@@ -124,10 +123,10 @@ fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
         .collect()
 }
 
-/// A histogram.
+/// A histogram of the delays from a triggering packet to the drop of its source.
 #[derive(Debug, Default)]
 struct Delays {
-    /// One for each bound, and one for longer delays.
+    /// One count for each bound in `BOUNDS_US`, and one for longer delays.
     counts: [u64; BOUNDS_US.len() + 1],
     sum: Duration,
 }
@@ -141,7 +140,8 @@ impl Delays {
         self.sum = self.sum.saturating_add(delay);
     }
 
-    /// The bound of a percentile. Longer delays count as the last bound.
+    /// The upper bound of the bucket that contains a percentile. Longer delays count as the last
+    /// bound.
     fn percentile(&self, percent: u64) -> Option<Duration> {
         let all: u64 = self.counts.iter().sum();
         let wanted = all.saturating_mul(percent).div_ceil(100);

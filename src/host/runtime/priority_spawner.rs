@@ -1,5 +1,6 @@
-//! Starts the threads that race against attackers. Raising a priority needs a capability that the
-//! host gives up, but a new thread inherits the priority of the thread that starts it.
+//! Starts the high-priority threads that must react to attacks quickly. Raising a priority needs a
+//! capability that the host gives up, but a new thread inherits the priority of the thread that
+//! starts it.
 
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -12,7 +13,8 @@ use rustix::process::{getpriority_process, setpriority_process};
 pub(crate) struct PrioritySpawner(SyncSender<Box<dyn FnOnce() + Send>>);
 
 impl PrioritySpawner {
-    /// Runs `confine` on the calling thread, and starts the urgent thread under that confinement.
+    /// Runs `confine` on the calling thread, and starts the high-priority thread under that
+    /// confinement.
     pub(crate) fn across<T>(confine: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
         let before = getpriority_process(None)?;
         system::raise_priority();

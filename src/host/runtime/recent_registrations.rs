@@ -21,7 +21,7 @@ const MAX_SOURCES: usize = 65_536;
 pub(crate) struct RecentRegistrations(Arc<Mutex<BTreeMap<IpAddr, Timestamp>>>);
 
 impl RecentRegistrations {
-    /// Adds addresses, or extends their time.
+    /// Adds addresses, or extends their expiry.
     pub(crate) fn note(&self, sources: &[IpAddr], now: Timestamp) {
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for source in sources {
@@ -31,13 +31,13 @@ impl RecentRegistrations {
         }
     }
 
-    /// Whether this address is among them.
+    /// Whether this address has registered recently.
     pub(crate) fn has(&self, source: IpAddr, now: Timestamp) -> bool {
         let held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         held.get(&source).is_some_and(|until| now < *until)
     }
 
-    /// All addresses, each with its end.
+    /// All addresses, each with its expiry.
     pub(crate) fn all(&self, now: Timestamp) -> Vec<(IpAddr, Timestamp)> {
         let held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         held.iter().filter(|(_, until)| now < **until).map(|(source, until)| (*source, *until)).collect()

@@ -1,5 +1,6 @@
-//! What SIGHUP reads again: the console's certificate and names, and `firewall.never_block`. Other
-//! changed keys are named, since they need a restart. After an error the host goes on as before.
+//! Reloads on SIGHUP the console's certificate and names, and `firewall.never_block`. Other changed
+//! keys are only reported, since they need a restart. After an error the host continues with its
+//! previous configuration.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,7 @@ use super::start::Host;
 /// Keys that take effect without a restart.
 const RELOADED: [&str; 2] = ["console.names", "firewall.never_block"];
 
-/// The configuration with which the host started.
+/// Reloads the configuration, and compares it with the one that the host started with.
 pub(crate) struct Reloader<'a> {
     started: &'a Config,
     text: String,
@@ -76,14 +77,15 @@ impl<'a> Reloader<'a> {
     }
 }
 
-/// The changed keys that a reload does not apply. Their values may be secret.
+/// Lists the changed keys that a reload does not apply. Their values are left out, since they may
+/// be secret.
 fn needing_a_restart(before: &str, after: &str) -> BTreeSet<String> {
     let [before, after] = [before, after].map(keys);
     let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
     changed.filter(|key| !RELOADED.contains(&key.as_str())).cloned().collect()
 }
 
-/// The values by `section.key`.
+/// Flattens a configuration into values named `section.key`.
 fn keys(text: &str) -> Table {
     let mut keys = Table::new();
     for (section, values) in toml::from_str::<Table>(text).unwrap_or_default() {

@@ -1,5 +1,5 @@
-//! Restores the host's node from the disk: opens log and spool, and folds what was committed since
-//! the last checkpoint or saved state.
+//! Restores the host's node from the disk. It opens the log and the spool of observations, and
+//! replays what was committed since the last checkpoint or saved state.
 
 #![expect(clippy::disallowed_methods, reason = "this shell reads the witness key")]
 use std::path::Path;
@@ -95,7 +95,8 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
     Ok(opened)
 }
 
-/// The configuration has the host's id, its data directory the incarnation.
+/// Builds the log's identity from the host's id in the configuration and the incarnation in the
+/// data directory.
 fn identity(config: &Config, data: &DataDirectory) -> anyhow::Result<WalIdentity> {
     let incarnation = data.incarnation().context("read the incarnation")?;
     Ok(WalIdentity { cluster: config.cluster.id, host: config.host, incarnation })
@@ -110,7 +111,8 @@ fn stamps(clocks: &Clocks) -> Stamps {
     })
 }
 
-/// Opens the spool; the log has made and locked the directory. Returns also the last number in it.
+/// Opens the spool, and returns it with its last sequence number. The log has already created and
+/// locked the directory.
 fn open_spool(
     config: &Config,
     identity: WalIdentity,
@@ -176,8 +178,8 @@ fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
     seed.as_ref().and_then(WitnessKey::from_seed).with_context(wrong)
 }
 
-/// Restores the projections from their checkpoint, if the log has all of it, or from a saved state,
-/// and folds what was committed since.
+/// Restores the projections from their checkpoint if the log reaches that far, or else from a saved
+/// state. Then folds what was committed since.
 fn restore_state(
     config: &Config,
     node: &mut Node,
@@ -204,8 +206,8 @@ fn restore_state(
     Ok((checkpoints, saved))
 }
 
-/// Folds up to the committed entry. A long fold shows its progress, and saves states on its way, so
-/// that the next start goes on from there.
+/// Folds up to the committed entry. A long fold reports its progress and saves intermediate states,
+/// from which the next start can continue.
 fn fold_and_save(
     history: &History<StdDisk>,
     commit: LogIndex,
@@ -241,8 +243,9 @@ fn fold_and_save(
     }
 }
 
-/// A checkpoint covers only what was durable. A log that ends before its checkpoint has lost its
-/// end: a host that went on with it would forget what it has acknowledged.
+/// Refuses a log that ends before its checkpoint. A checkpoint covers only durable entries, so such
+/// a log has lost its end. A host that continued with it would forget entries that it has
+/// acknowledged.
 fn refuse_lost_end(data: &Path, ahead: LogIndex, last: LogIndex) -> anyhow::Result<()> {
     if ahead <= last {
         return Ok(());

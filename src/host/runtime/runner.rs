@@ -16,7 +16,7 @@ use super::handle::HostHandle;
 /// How often a task for the leader checks whether this host leads.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits of a second or more end at multiples of this, so that an idle host wakes once for many
-/// tasks. Waking costs more than most of their runs.
+/// tasks. Waking up costs more than most runs of a task.
 const GRID: Duration = Duration::from_millis(100);
 static GRID_START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -27,7 +27,7 @@ pub(crate) enum Next {
     OnLog,
     /// After this time.
     After(Duration),
-    /// Whichever comes first.
+    /// Once the log has advanced or after this time, whichever comes first.
     OnLogOrAfter(Duration),
 }
 
@@ -59,7 +59,7 @@ impl Next {
 }
 
 fn end_of_wait(grid_start: Instant, now: Instant, after: Duration) -> Instant {
-    // Some tasks name a time that no clock reaches.
+    // Limit the wait, since some tasks pass a duration that would overflow the clock.
     let end = now + after.min(Duration::from_hours(24 * 365));
     if after < Duration::from_secs(1) {
         return end;
@@ -82,7 +82,7 @@ impl BackgroundTaskOutcome {
         Self { next, problem: None, progress: None }
     }
 
-    /// Something could not be done; the text is for people.
+    /// The run has failed. `problem` is shown to users.
     pub(crate) fn failed(next: Next, problem: String) -> Self {
         Self { next, problem: Some(problem), progress: None }
     }
@@ -93,9 +93,9 @@ impl BackgroundTaskOutcome {
     }
 }
 
-/// Background work.
+/// Work that a host repeats when the log advances or a timer expires.
 pub(crate) trait BackgroundTask: Send + 'static {
-    /// Its name in the API.
+    /// The task's name in the API.
     const NAME: &'static str;
     const RUNS_ON: RunsOn = RunsOn::EveryHost;
     /// The shortest pause between two runs: under attack the log advances thousands of times a

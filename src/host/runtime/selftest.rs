@@ -50,9 +50,9 @@ use super::workers::Workers;
 use super::workers::role::tested_devices;
 use crate::exemptions;
 
-/// Prefix of requests about tests.
+/// The prefix that marks another host's request as one about protection tests.
 const REQUEST: &[u8] = b"self-test:";
-/// How long the tester's port is dropped at most: longer than one round.
+/// The longest time for which the tester's port is dropped. It is longer than one round.
 const DROPPED_FOR: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
@@ -62,7 +62,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
 /// How often a host tests itself.
 const TEST_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
-/// Systems that passed within this time must answer.
+/// A system that has passed a test within this time is expected to answer again.
 const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 pub(crate) struct SelfTest {
@@ -99,7 +99,7 @@ impl SelfTest {
         })
     }
 
-    /// Sets the sensors: tests include the systems that they see.
+    /// Sets the sensors, so that tests include the systems that the sensors see.
     pub(crate) fn use_sensors(&self, sensors: Arc<sensor::SensorState>) {
         self.sensors.get_or_init(|| sensors);
     }
@@ -188,7 +188,7 @@ impl SelfTest {
     }
 
     async fn run(self: Arc<Self>, testers: Vec<(HostId, SocketAddr)>) {
-        // Also ends the report if the task panics.
+        // This guard marks the report as ended even if the task panics.
         let _ended = Ended(&self);
         if let Err(error) = self.test(testers).await {
             let error = format!("{error:#}");
@@ -278,7 +278,7 @@ impl SelfTest {
 /// Background task that tests this host some minutes after its start, and once a day.
 pub(crate) struct DailySelfTest {
     pub(crate) selftest: Arc<SelfTest>,
-    /// Whether the first minutes are over.
+    /// Whether the delay after the host's start is over.
     pub(crate) is_due: bool,
 }
 
@@ -308,7 +308,7 @@ impl Drop for Ended<'_> {
     }
 }
 
-/// The ports of all requests.
+/// The port ranges to capture, which cover all requests of the test.
 fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
     let is_sip = |port: &u16| sip_ports.iter().any(|range| (range.first..=range.last).contains(port));
     let others: BTreeSet<u16> =

@@ -114,8 +114,8 @@ use crate::exemptions::networks;
 use crate::runtime::sensing::policy::{SensorServers, connection_ports, policy_of};
 use crate::shared_files::SharedFiles;
 
-/// How long the sensors wait until the kernel drops what the log has blocked: ten times what a
-/// million blocks take.
+/// How long the sensors' start waits for the kernel to enforce the log's blocks. That is ten times
+/// what a million blocks take.
 const KERNEL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running host.
@@ -229,7 +229,7 @@ struct Firewall {
     exemptions: Exemptions,
 }
 
-/// Services for other hosts and for people.
+/// The services that other hosts and users call.
 struct HostServices {
     enrolment: Arc<EnrolmentService>,
     files: Arc<SharedFiles>,
@@ -266,7 +266,7 @@ impl Startup<'_> {
         Ok((Firewall { firewall_handle, status, decided, block_feed, exemptions }, thread))
     }
 
-    /// Starts the services for other hosts and for people.
+    /// Starts the services that other hosts and users call.
     fn start_services(&self, firewall_handle: &FirewallHandle) -> HostServices {
         let host = || Arc::clone(self.host);
         let files = Arc::new(SharedFiles::open(&self.config.data));
@@ -372,7 +372,7 @@ impl Startup<'_> {
         }))
     }
 
-    /// Starts the tasks that use servers outside the cluster.
+    /// Starts the background tasks that connect to servers outside the cluster.
     fn start_outside(&self, services: &HostServices, firewall_handle: &FirewallHandle) {
         let host = || Arc::clone(self.host);
         self.start_background_task(FeedTask {
@@ -472,8 +472,8 @@ impl Startup<'_> {
             next: self.host.clocks.now().monotonic + POLL_INTERVAL_URGENT,
             address: None,
         };
-        // The log may name other authorities than the files; browsers and peers must see the right
-        // ones.
+        // Update the trusted CAs now: the log may have other CAs than the files, and browsers and
+        // peers must see the right ones.
         renewal.follow_the_log().context("trust the authorities that the log names")?;
         self.start_background_task(renewal);
         self.start_background_task(ConsoleCertificateTask::new(

@@ -25,40 +25,37 @@ pub(crate) struct SharedState {
     pub(crate) applied: watch::Sender<LogIndex>,
     /// Whether the node's loop has run an iteration since the main thread last checked.
     pub(crate) has_iterated: AtomicBool,
-    /// An entry at or after the last erasure. States that were folded before it must not stay on
-    /// the disk.
+    /// An entry at or after the last erasure of data. States that were folded before this entry
+    /// must be removed from the disk.
     pub(crate) erased: watch::Sender<LogIndex>,
-    /// The cluster's members.
     pub(crate) members: watch::Sender<Members>,
-    /// The authorities that the log names.
+    /// The CAs that the log has recorded.
     pub(crate) trust: watch::Sender<Trust>,
-    /// This host's authority and those that it trusts.
+    /// The CA that signed this host's certificate, and the trusted CAs.
     pub(crate) certificates: watch::Sender<Certificates>,
     /// The cluster as last seen; `None` before the first tick.
     pub(crate) cluster: RwLock<Option<ClusterOverview>>,
     /// Networks that this host never drops, whatever the log says.
     pub(crate) exempt_networks: RwLock<ExemptNetworks>,
-    /// The valid feeds whose files are here.
+    /// The valid feeds whose files this host has.
     pub(crate) feeds: RwLock<Vec<LoadedFeed>>,
-    /// Counters for monitoring.
     pub(crate) monitoring_counters: MonitoringCounters,
     /// Recent registrations at this host's telephone systems.
     pub(crate) registered: RecentRegistrations,
     /// The number of recent registrations by country.
     pub(crate) registered_from: watch::Sender<BTreeMap<Country, u32>>,
-    /// Status of the checkpoint thread.
     pub(crate) checkpoint_status: Mutex<CheckpointStatus>,
     /// The failures of maintenance on saved states and old chapters, by the kind of work.
     pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
-    /// How background tasks are doing, by name.
+    /// The status of each background task, by name.
     pub(crate) background_tasks: Mutex<BTreeMap<&'static str, BackgroundTaskView>>,
     /// The number of old chapters of which this host has only the seals.
     pub(crate) awaited_chapters: AtomicUsize,
-    /// Dangers that this host has noticed.
+    /// The alerts that this host has raised, which only an administrator can fix.
     pub(crate) dangers: watch::Sender<Vec<Danger>>,
-    /// From when this host misses the renewals of its leases, by the boot clock.
+    /// When this host begins to miss the renewals of its leases, by the boot clock.
     pub(crate) misses_renewals_from: Mutex<Option<Duration>>,
-    /// For each member, from where and when a copy of it was last refused.
+    /// For each member, the address and time at which a clone of it was last refused.
     pub(crate) twins: Mutex<BTreeMap<HostId, (IpAddr, Duration)>>,
     pub(crate) replies: Expected<Outcome>,
     pub(crate) hashes: Expected<(LogIndex, [u8; 32])>,
@@ -98,23 +95,24 @@ impl SharedState {
         }
     }
 
-    /// A ticket, and the receiver of its outcome.
+    /// Creates a ticket for a command, with the receiver of the command's outcome.
     pub(crate) fn expect_reply(&self) -> (Ticket, oneshot::Receiver<Outcome>) {
         self.expect(&self.replies)
     }
 
-    /// A ticket, and the receiver of its state hash.
+    /// Creates a ticket for a request to the driver, with the receiver of the state's hash.
     pub(crate) fn expect_hash(&self) -> (Ticket, oneshot::Receiver<(LogIndex, [u8; 32])>) {
         self.expect(&self.hashes)
     }
 
-    /// A ticket, and the receiver of the projections' positions.
+    /// Creates a ticket for a request to the driver, with the receiver of the projections'
+    /// positions.
     pub(crate) fn expect_progress(&self) -> (Ticket, oneshot::Receiver<[Progress; 2]>) {
         self.expect(&self.progress)
     }
 
-    /// A ticket, and a receiver that says when its read may continue. If the read is refused, the
-    /// sender is dropped.
+    /// Creates a ticket for a read, with a receiver that signals when the read may continue. If the
+    /// read is refused, the sender is dropped.
     pub(crate) fn expect_read(&self) -> (Ticket, oneshot::Receiver<LogIndex>) {
         self.expect(&self.reads)
     }
@@ -145,17 +143,17 @@ impl SharedState {
     }
 }
 
-/// Receivers of answers, by ticket.
+/// The channels on which answers are awaited, by ticket.
 pub(crate) type Expected<T> = Mutex<BTreeMap<Ticket, oneshot::Sender<T>>>;
 
-/// Key hashes of authorities.
+/// The CAs of this host, each named by the hash of its key.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Certificates {
-    /// The authority that signed this host's certificate.
+    /// The CA that signed this host's certificate.
     pub(crate) signer: Option<[u8; 32]>,
-    /// The trusted authorities, the oldest first.
+    /// The trusted CAs, the oldest first.
     pub(crate) trusted: Vec<[u8; 32]>,
-    /// When the last trusted authority expires.
+    /// When the last trusted CA expires.
     pub(crate) ends: Option<log_format::time::Timestamp>,
 }
 
@@ -174,12 +172,11 @@ pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> 
     naming.map(|(feed, network)| FeedListing { feed: feed.name.clone(), network, mode: feed.mode }).collect()
 }
 
-/// What the checkpoint thread did.
 #[derive(Debug, Default)]
 pub(crate) struct CheckpointStatus {
     /// The last entry in the checkpoints of the decision model and of the read models.
     pub(crate) saved: [LogIndex; 2],
-    /// Rebuilds since the start.
+    /// The number of rebuilds since the host's start.
     pub(crate) rebuilds: u64,
     /// The last folded entry of the current rebuild.
     pub(crate) rebuild: Option<LogIndex>,
@@ -197,8 +194,8 @@ pub(crate) struct EndedRebuild {
     pub(crate) number: u64,
     /// The entry at which the rebuilt projections took over; zero if they did not.
     pub(crate) index: LogIndex,
-    /// Projections that differed.
+    /// The projections whose old state differed from the rebuilt one.
     pub(crate) differed: Vec<String>,
-    /// Why they did not take over; empty if they did.
+    /// Why the rebuilt projections did not take over; empty if they did.
     pub(crate) failure: String,
 }

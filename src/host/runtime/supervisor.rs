@@ -9,7 +9,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a start may go on after its last progress: the unit's `TimeoutStartSec`.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// Keeps systemd from ending a start that advances. One that hangs still runs into the limit.
+/// Keeps systemd from timing out a start that makes progress. A start that hangs still times out.
 #[derive(Default)]
 pub(crate) struct Progress {
     next: Duration,
@@ -25,17 +25,16 @@ impl Progress {
     }
 }
 
-/// Says what the host is doing, for `systemctl status`.
+/// Reports what the host is doing, for `systemctl status`.
 pub(crate) fn status(text: &str) {
     notify(&format!("STATUS={text}"));
 }
 
-/// Says that the start is complete: the kernel drops what the log has blocked, and the sensors run.
+/// Reports that the start is complete: the kernel enforces the log's blocks, and the sensors run.
 pub(crate) fn ready(console: &str) {
     notify(&format!("READY=1\nSTATUS=console: {console}"));
 }
 
-/// Says that the host stops.
 pub(crate) fn stopping() {
     notify("STOPPING=1\nSTATUS=stopping");
 }

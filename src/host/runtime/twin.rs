@@ -1,5 +1,5 @@
-//! The files with which a data directory keeps a copy of itself (a twin) from replacing its host.
-//! The other hosts decide which is the copy (`consensus::rt::transport`).
+//! The files that keep a clone of a data directory (a twin) from replacing the original host. The
+//! other hosts decide which is the clone (`consensus::rt::transport`).
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,7 +12,7 @@ use node::HaltReason;
 
 use super::storage::data_dir::DataDirectory;
 
-/// The address at which this directory first ran.
+/// The file with the address at which this directory first ran.
 const HOME: &str = "home";
 /// A file that marks this directory as the copy, once the host was found running twice. Without it,
 /// this copy, with its older log and vote, would be admitted at the original's next restart.
@@ -20,7 +20,8 @@ const TWIN: &str = "twin";
 const FOR_A_COPY: &str =
     "Nothing is lost. If this machine is the copy, empty its folder and let it join as a new host";
 
-/// How this process greets other hosts. The log has locked the directory.
+/// Builds the description with which this process greets other hosts. The log must have locked the
+/// directory.
 pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
     let data = DataDirectory::open(&config.data);
     let found = data.text(TWIN)?;
@@ -40,7 +41,7 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
     Ok(Instance { run: u64::from_le_bytes(random()?).max(1), moved_to })
 }
 
-/// The error with which the process ends; for a copy it has the remedy.
+/// Builds the error with which the process ends. For a clone it includes the remedy.
 pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
     let HaltReason::Twin { sign, .. } = reason else { return reason.into() };
     match sign {
@@ -64,7 +65,8 @@ fn running_twice(found: &str, data: &Path) -> String {
     )
 }
 
-/// Where this host listens; its configured address stands in for "all addresses".
+/// The address at which this host listens. If it listens on all addresses, its configured address
+/// is used.
 fn own_address(config: &Config) -> SocketAddr {
     let listen = config.cluster.listen;
     match config.cluster.hosts.get(&config.host) {

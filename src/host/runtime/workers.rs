@@ -35,7 +35,7 @@ use crate::runtime::locks::lock;
 /// How long a new process may take until it has confined itself.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts workers, and knows those that run.
+/// Starts workers, and keeps the list of running ones.
 pub(crate) struct Workers {
     roles: Vec<WorkerRole>,
     launcher: Mutex<Child>,
@@ -58,14 +58,14 @@ pub(crate) struct Listed {
 }
 
 impl Workers {
-    /// Starts the launcher, which takes over this process's privileges.
+    /// Starts the launcher, which inherits this process's privileges.
     pub(crate) fn launch(config: &Config) -> anyhow::Result<Arc<Self>> {
         let roles = WorkerRole::all_of(config);
         let (requests, theirs) = UnixStream::pair()?;
         let mut command = worker::command(theirs.into());
         command.arg(launcher::NAME).args(roles.iter().map(WorkerRole::argument));
-        // A process group of its own shields the workers from Ctrl-C. That stops the host, which
-        // still needs its firewall while it stops.
+        // Put the workers into their own process group, to shield them from Ctrl-C. Ctrl-C stops
+        // the host, which still needs its firewall while it stops.
         let launcher = command.process_group(0).spawn()?;
         drop(command);
         let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;

@@ -1,5 +1,5 @@
 //! The networks that this host never drops, whatever the log says: those of its configuration, its
-//! gateways and resolvers, the addresses of configured names, and people who are signed in.
+//! gateways and resolvers, the addresses of configured hostnames, and those of signed-in users.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
-/// resolver does not report times to live.
+/// resolver does not report TTLs.
 const INTERVAL: Duration = Duration::from_secs(60);
 /// How long an answer may take. The system's resolver gives up earlier (resolv.conf(5): two tries
 /// of 5 s).
@@ -36,11 +36,12 @@ pub(crate) struct Exemptions {
 
 struct Shared {
     permanent: ExemptNetworks,
-    /// The configured names.
+    /// The hostnames in `firewall.never_block`.
     names: BTreeSet<String>,
-    /// The last answers for them.
+    /// The last good DNS answer for each hostname.
     known: Names,
-    /// When to resolve them again, by the monotonic clock; `None` until a task does that.
+    /// When to resolve the hostnames again, by the monotonic clock; `None` until the background
+    /// task exists.
     due: Option<Duration>,
 }
 
@@ -58,8 +59,8 @@ impl Exemptions {
         Self { shared: Arc::new(Mutex::new(shared)), clocks }
     }
 
-    /// Makes the names due for resolution. Returns the task for that, if there are names and no
-    /// task yet.
+    /// Schedules the hostnames for immediate resolution. Returns the background task that resolves
+    /// them, if there are hostnames and the task does not exist yet.
     pub(crate) fn resolve(&self, data: &Path) -> Option<ResolveNames> {
         let mut shared = self.lock();
         let is_new = shared.due.is_none() && !shared.names.is_empty();
@@ -69,7 +70,7 @@ impl Exemptions {
         is_new.then(|| ResolveNames { exemptions, data, failing: BTreeSet::new(), problem: None })
     }
 
-    /// Applies another configuration, reads gateways and resolvers again, and continues like
+    /// Applies a new configuration, reads gateways and resolvers again, and then calls
     /// [`Self::resolve`].
     pub(crate) fn reload(&self, config: &FirewallConfig, data: &Path) -> Option<ResolveNames> {
         let permanent = exemptions::exempt_networks(&config.never_block);
@@ -82,14 +83,14 @@ impl Exemptions {
         self.resolve(data)
     }
 
-    /// All exemptions, each with its reason. People who are signed in are among them: a block of
-    /// their own address would lock out those who could lift it.
+    /// Returns all exemptions, each with its reason. Signed-in users are exempt, since a block of
+    /// their address would lock out the users who could lift it.
     pub(crate) fn now(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
         let signed_in = signed_in.into_iter().map(|address| (IpNet::from(address), ExemptReason::SignIn));
         let shared = self.lock();
         let named = shared.known.addresses(self.clocks.now().wall);
         let named = named.map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
-        // If several reasons apply, the lasting one is shown.
+        // If several reasons apply, the permanent one wins.
         signed_in.chain(named).chain(shared.permanent.clone()).collect()
     }
 
@@ -102,7 +103,7 @@ impl Exemptions {
 pub(crate) struct ResolveNames {
     exemptions: Exemptions,
     data: DataDirectory,
-    /// Names without an answer.
+    /// The hostnames that currently do not resolve.
     failing: BTreeSet<String>,
     /// What went wrong in the last round.
     problem: Option<String>,
@@ -152,7 +153,7 @@ impl ResolveNames {
     }
 }
 
-/// The name's addresses; empty without an answer.
+/// Resolves a hostname. Returns no addresses if the lookup fails.
 async fn resolve(name: &str) -> Vec<IpAddr> {
     let answer = tokio::time::timeout(WITHIN, tokio::net::lookup_host((name, 0))).await;
     answer.ok().and_then(Result::ok).into_iter().flatten().map(|address| address.ip()).collect()

@@ -9,7 +9,8 @@ use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
 use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, KernelSettings};
 
-/// What phones need beside SIP: name service, TFTP and HTTP. No block at a system closes them.
+/// The ports that phones need besides SIP: DNS, TFTP and HTTP. A block at a single telephone system
+/// leaves them open.
 const PROVISIONING: [u16; 3] = [53, 69, 80];
 /// HTTPS, which a block at a system closes only if it is configured as a port of SIP.
 const HTTPS: u16 = 443;
@@ -47,8 +48,8 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
         change.spared.as_ref().is_some_and(|spared| spared.range(addresses).next().is_some())
     };
     changes.extend(change.denied.iter().filter_map(|(&network, membership)| match membership {
-        // Such a denial comes with the whole plan, which lists the spared sources. Those are never
-        // dropped.
+        // Skip a denied network that contains spared sources, which must never be dropped. It is
+        // applied with the whole plan, which lists those sources.
         Membership::Listed if holds_spared(network) => None,
         Membership::Listed => Some(Change::Deny(network)),
         Membership::Absent => Some(Change::Undeny(network)),
@@ -60,7 +61,8 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
     changes
 }
 
-/// The ports that blocks close, and what is shaped. In watch mode nothing is shaped.
+/// Returns the ports that blocks close, and the traffic that is shaped. In watch mode nothing is
+/// shaped.
 pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange]) -> Traffic {
     let KernelSettings { mode, exclusion: _, sip_ports, block_scope, is_tftp_shaped, is_dns_shaped } = settings;
     let is_blocking = *mode == EnforcementMode::Block;
@@ -81,7 +83,7 @@ pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange])
     }
 }
 
-/// The ranges without one port.
+/// Removes one port from these ranges.
 fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
     let parts = ranges.into_iter().flat_map(|PortRange { first, last }| {
         let below = PortRange { first, last: last.min(port.saturating_sub(1)) };
@@ -90,8 +92,8 @@ fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
     parts.filter(|range| range.first <= range.last).collect()
 }
 
-/// The changes without those that the kernel refused. Allowed addresses, and addresses that did not
-/// fit into a set, are not dropped.
+/// Filters out the changes that the kernel refused. It does not drop allowlisted addresses, nor
+/// addresses that did not fit into a set.
 pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Change> {
     let refused: BTreeSet<IpAddr> = refused.iter().map(|refused| refused.address).collect();
     let is_taken = |change: &Change| match change {

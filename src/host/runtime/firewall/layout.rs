@@ -3,8 +3,8 @@
 use actuators::firewall::{Layout, LayoutError, TableName, suited};
 use config::{Config, FirewallConfig, SensorConfig};
 
-/// Checks a firewall configuration and makes the layout from it; SIP ports come with the first
-/// plan.
+/// Validates a firewall configuration and builds the layout from it. The SIP ports are added later,
+/// with the first plan.
 pub fn layout(config: &FirewallConfig) -> Result<Layout, LayoutError> {
     let devices: Vec<&str> = config.devices.iter().map(String::as_str).collect();
     let ports = projections::decide::Settings::default().sip_ports;

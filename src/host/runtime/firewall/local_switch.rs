@@ -14,7 +14,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 /// How long to wait after a failed read.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 
-/// The switch file's last content.
+/// The state of `palisade panic-open`, as last read from its file.
 pub(crate) struct LocalSwitch {
     data: DataDirectory,
     switch: Option<Switch>,
@@ -60,7 +60,7 @@ impl LocalSwitch {
         self.switch.as_ref()
     }
 
-    /// Who stopped the drops, why, and how to resume them.
+    /// Describes who stopped the drops, why, and how to resume them.
     pub(crate) fn text(&self) -> String {
         let Some(Switch { by, note, .. }) = &self.switch else { return String::new() };
         let by = by.visible();

@@ -1,5 +1,5 @@
-//! The blocks of servers at other servers: those of the log, and the provisional ones of
-//! this host's sensors.
+//! The blocks that keep one server from reaching another: those from the log, and the provisional
+//! ones from this host's sensors.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use projections::plan::firewall::MAX_PAIRS;
 
 use super::provisional::{LONGEST_VERDICT, RENEWED_FOR};
 
-/// The blocked pairs, each with its end.
+/// The blocked pairs of attacking and attacked server, each with its expiry.
 #[derive(Default)]
 pub(super) struct PairBlocks {
     decided: BTreeMap<Pair, Timestamp>,
@@ -54,7 +54,7 @@ impl PairBlocks {
         self.provisional.clear();
     }
 
-    /// What the kernel should hold. This renews the provisional blocks.
+    /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
         let renewed = now.after(RENEWED_FOR);
         let provisional = self.provisional.iter().map(|(pair, until)| (*pair, renewed.min(*until)));

@@ -1,6 +1,6 @@
-//! The firewall's process, which alone may change nftables and XDP, and the host's handle for it.
-//! The process takes typed requests about one table, and answers each before it reads the next. On
-//! a second socket it writes a byte whenever the table may have changed.
+//! The firewall's process, which is the only one that may change nftables and XDP, and the host's
+//! handle for it. The process receives typed requests about one table, and answers each before it
+//! reads the next. On a second socket it writes a byte whenever the table may have changed.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -38,7 +38,7 @@ enum FirewallRequest<'a> {
         changes: Cow<'a, [Change]>,
         now: Timestamp,
     },
-    /// The addresses of feeds for every later convergence.
+    /// Sets the addresses from feeds, which all later convergences use.
     Feeds(Cow<'a, Dropped>),
     Converge {
         desired: Box<Cow<'a, Desired>>,
@@ -59,7 +59,7 @@ enum FirewallRequest<'a> {
 #[derive(Serialize, Deserialize)]
 struct Answer<T> {
     outcome: Result<T, String>,
-    /// What the firewall does, if that has changed.
+    /// The firewall's enforcement mode, if it has changed.
     mode: Option<Enforcement>,
 }
 
@@ -76,12 +76,12 @@ pub(crate) struct Counts {
 pub(crate) struct FirewallProcess {
     worker: Worker,
     mode: Enforcement,
-    /// The addresses of feeds that the process has.
+    /// The addresses from feeds that were last sent to the process.
     feeds: Option<Arc<Dropped>>,
 }
 
 impl FirewallProcess {
-    /// Starts the process. Its notices go to `thread` until it ends.
+    /// Starts the process. Its notices about changes of the table go to `thread`.
     pub(crate) fn open(
         workers: &Arc<Workers>,
         layout: &Layout,
@@ -159,8 +159,8 @@ impl FirewallProcess {
     }
 
     fn ask<T: DeserializeOwned>(&mut self, request: &FirewallRequest<'_>) -> anyhow::Result<T> {
-        // The error of sending is secondary: if the process has ended, reading the answer gives a
-        // clearer one.
+        // Read the answer even if sending fails: if the process has ended, reading gives the
+        // clearer error.
         let sent = self.worker.commands.send(request);
         let answer = self.worker.reports.receive().and_then(|answer: Answer<T>| sent.map(|()| answer));
         let Answer { outcome, mode } = answer.context("ask the firewall's process")?;
@@ -234,7 +234,7 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
 
 /// Passes the kernel's notices about the table on to the host.
 struct Watch {
-    /// `None` without the privilege; then there is no table either.
+    /// `None` if the process lacks the privilege to receive notices. Then there is no table either.
     notices: Option<Notices>,
     notice_socket: UnixStream,
 }
@@ -255,8 +255,8 @@ impl Watch {
         let _ = (&self.notice_socket).write_all(&[0]); // The host has ended.
     }
 
-    /// Loads one chunk of a long list with notices switched off. The last chunk returns `last`;
-    /// then the host checks the table, since a notice may have been missed.
+    /// Loads one chunk of a long list with notices switched off. A result equal to `last` marks the
+    /// last chunk. The host is then asked to check the table, since a notice may have been missed.
     fn load<T: PartialEq>(
         &self,
         piece: impl FnOnce() -> Result<T, FirewallError>,
@@ -294,7 +294,7 @@ fn counts(firewall: &mut Firewall, now: Timestamp) -> Counts {
     }
 }
 
-/// An error with its causes.
+/// Formats an error with its chain of causes.
 pub(super) fn describe(error: FirewallError) -> String {
     format!("{:#}", anyhow::Error::from(error))
 }

@@ -1,7 +1,8 @@
 //! Provisional blocks: sources that sensors found and the log has not decided about yet.
 //!
-//! Each ends in the kernel by itself. Without a quorum the log decides nothing, so every
-//! convergence renews them, for as long as the sensor's verdict asks.
+//! Each block expires in the kernel by itself. Without a quorum the log decides nothing, so every
+//! convergence (a full comparison of kernel and plan) renews the blocks until the sensor's verdict
+//! ends.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,7 +17,7 @@ use projections::plan::firewall::{AddressPlan, FirewallPlan};
 /// How long the kernel keeps a provisional block that is not renewed. With a quorum the log decides
 /// long before.
 pub(super) const RENEWED_FOR: Duration = Duration::from_secs(60);
-/// Longest provisional block: the first block of the default policy lasts an hour, too.
+/// The maximum duration of a provisional block. It equals the first block of the default policy.
 pub(crate) const LONGEST_VERDICT: Duration = Duration::from_secs(3_600);
 /// The maximum number of provisional blocks, which is the size of the kernel's set. A flood of
 /// spoofed sources must not fill the kernel before the log can decide.
@@ -28,18 +29,19 @@ struct Provisional {
     sanction: Sanction,
 }
 
-/// The provisional blocks, and the log's decisions: a provisional block must never shorten those.
+/// The provisional blocks, together with the log's decisions, which a provisional block must never
+/// shorten.
 #[derive(Default)]
 pub(crate) struct ProvisionalBlocks {
     addresses: BTreeMap<IpAddr, Provisional>,
-    /// Single ports, and when the sensor's verdict ends.
+    /// The blocks of single source ports, each with the end of the sensor's verdict.
     ports: BTreeMap<(IpAddr, u16), Timestamp>,
     decided: BTreeMap<IpAddr, AddressPlan>,
 }
 
 impl ProvisionalBlocks {
-    /// Blocks a source. Returns `None` if it is blocked at least as much already, or if the limit
-    /// of blocks is reached.
+    /// Blocks a source. Returns `None` if it already has an equal or stronger block, or if the
+    /// limit of blocks is reached.
     pub(crate) fn block(&mut self, warning: &Warning, now: Timestamp) -> Option<Change> {
         let Warning { source: (address, port), sanction, lasts } = *warning;
         let until = now.after(lasts.min(LONGEST_VERDICT));
@@ -135,7 +137,8 @@ impl ProvisionalBlocks {
         u64::try_from(self.addresses.len()).unwrap_or(u64::MAX)
     }
 
-    /// Renews all blocks: adds them to `desired`, where the log has not decided.
+    /// Renews the provisional blocks by adding them to `desired`, except for sources about which
+    /// the log has decided.
     pub(crate) fn renew(&mut self, desired: &mut Desired, now: Timestamp) {
         let renewed = now.after(RENEWED_FOR);
         self.addresses.retain(|_, held| now < held.until);

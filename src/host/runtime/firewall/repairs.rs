@@ -1,14 +1,14 @@
-//! When to check the table after the kernel's notice of a change. The first repair comes at once.
-//! If another program keeps flushing the table, the pauses grow, so that the two do not fight in a
-//! busy loop.
+//! Decides when to check the table after the kernel has reported a change. The first repair comes
+//! at once. If another program keeps flushing the table, the pauses grow, so that the two do not
+//! fight in a busy loop.
 
 use std::time::Duration;
 
 /// The pause after a check, and after the first repair.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(100);
-/// The pause doubles with each further repair, up to this.
+/// The longest pause between repairs. The pause doubles with each further repair.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
-/// After this time without a repair the pause is the shortest again.
+/// After this time without a repair, the pause is reset to `SHORTEST_PAUSE`.
 const CALM: Duration = Duration::from_secs(30);
 
 /// The schedule of checks and repairs. All times are by the monotonic clock.
@@ -26,7 +26,7 @@ impl Repairs {
         self.is_noticed = true;
     }
 
-    /// When the next check is due; `Duration::MAX`: there is no reason for one.
+    /// When the next check is due; `Duration::MAX` if no check is pending.
     pub(super) const fn next(&self) -> Duration {
         if self.is_noticed { self.not_before } else { Duration::MAX }
     }

@@ -21,7 +21,7 @@ pub(crate) struct Report {
     pub(crate) switch: Option<Switch>,
 }
 
-/// The last report, and the last log entry in the kernel.
+/// The firewall's last report, and the last log entry that the kernel enforces.
 #[derive(Default)]
 pub(crate) struct FirewallStatus {
     report: Mutex<Report>,
@@ -35,13 +35,12 @@ impl FirewallStatus {
         self.report.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Publishes a report.
     pub(crate) fn publish(&self, report: Report) {
         *self.report.lock().unwrap_or_else(PoisonError::into_inner) = report;
         self.updated.notify_all();
     }
 
-    /// Notes that the kernel holds the plan up to this entry.
+    /// Records that the kernel enforces the plan up to this entry.
     pub(crate) fn enforce(&self, upto: LogIndex) {
         self.enforced.fetch_max(upto.get(), Ordering::Release);
     }
@@ -50,8 +49,8 @@ impl FirewallStatus {
         LogIndex::new(self.enforced.load(Ordering::Acquire))
     }
 
-    /// Waits until the kernel holds the plan up to an entry. Returns false if the firewall fails or
-    /// takes longer than `timeout`. A firewall that is switched off returns at once.
+    /// Waits until the kernel enforces the plan up to an entry. Returns false if the firewall fails
+    /// or takes longer than `timeout`. Returns at once if the firewall is switched off.
     pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
         let is_open =
@@ -82,7 +81,8 @@ pub(crate) fn in_brackets(note: &Text) -> String {
     if note.is_empty() { String::new() } else { format!(" ({})", note.visible()) }
 }
 
-/// The state of an open firewall, and its details for people. `watching`: why it drops nothing.
+/// Returns the state of an open firewall, with details for display. `watching` is the reason why it
+/// drops nothing.
 pub(crate) fn state_of(
     mode: &Enforcement,
     watching: Option<&str>,

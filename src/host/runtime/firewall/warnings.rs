@@ -25,8 +25,8 @@ const SENT_AFTER: [Duration; 4] =
     [Duration::ZERO, Duration::from_millis(4), Duration::from_millis(12), Duration::from_millis(30)];
 /// The maximum number of warnings in one datagram. Each takes at most 30 bytes.
 const MAX_PER_DATAGRAM: usize = 32;
-/// Longest block by a warning. The log decides earlier; without a quorum a host relies on its own
-/// sensors.
+/// The maximum duration of a block that another host's warning causes. The log decides earlier.
+/// Without a quorum, a host relies on its own sensors.
 const LONGEST_BLOCK: Duration = Duration::from_secs(60);
 
 /// Sends warnings to the other hosts.
@@ -34,7 +34,7 @@ const LONGEST_BLOCK: Duration = Duration::from_secs(60);
 pub(crate) struct Warnings(mpsc::Sender<Warning>);
 
 impl Warnings {
-    /// Starts the task that sends them.
+    /// Starts the Tokio task that sends the warnings.
     pub(crate) fn start(tokio: &Runtime, peers: PeerSender) -> Self {
         let (sender, warnings) = mpsc::channel(MAX_WAITING);
         tokio.spawn(send(warnings, peers));

@@ -1,4 +1,4 @@
-//! The firewall's thread: brings provisional blocks of the sensors and decisions of the log to the
+//! The firewall's thread. It sends the sensors' provisional blocks and the log's decisions to the
 //! firewall's process, in batches. It compares the kernel with the whole plan at its start, every
 //! 30 s, after errors or lost commands, and when another program has changed the table.
 
@@ -70,7 +70,7 @@ struct FirewallWorker {
     fast_path: UseFastPath,
     /// Until when the fast path is paused, by the monotonic clock.
     fast_path_paused_until: Duration,
-    /// `None` if it is switched off or could not be opened.
+    /// `None` if the firewall is switched off or could not be opened.
     firewall: Option<FirewallProcess>,
     is_enabled: bool,
     on_stop: OnStop,
@@ -85,7 +85,7 @@ struct FirewallWorker {
     /// Whether some addresses of the feeds are still missing in the kernel.
     is_loading: bool,
     failure: Option<String>,
-    /// Why the log lets this host only watch; `None`: it blocks.
+    /// Why the log has put this host into watch mode; `None` if it blocks.
     watching: Option<String>,
     /// This host's ports for SIP over TCP, TLS and WebSocket.
     connection_ports: Vec<PortRange>,
@@ -97,7 +97,8 @@ struct FirewallWorker {
     countries: Box<Networks>,
     /// Networks of the countries in the customers' rules.
     customer_countries: actuators::firewall::CountryNetworks,
-    /// Whether the customers' rules, or a denial that spares sources, wait for the next plan.
+    /// Whether a change waits for the next whole plan: the customers' rules, or a denied network
+    /// that contains spared sources.
     awaits_plan: bool,
     /// Since when the countries are being loaded into the kernel; `None` once all are loaded.
     loads_countries_since: Option<Duration>,
@@ -111,7 +112,7 @@ struct FirewallWorker {
     counters: Counters,
 }
 
-/// Start values of the thread.
+/// The values with which the firewall's thread starts.
 pub(crate) struct Setup {
     pub(crate) workers: Arc<Workers>,
     pub(crate) layout: Layout,
@@ -121,7 +122,6 @@ pub(crate) struct Setup {
     pub(crate) never_block: BTreeSet<IpNet>,
 }
 
-/// Starts the thread.
 pub(crate) fn start(
     config: &Config,
     host: Arc<HostHandle>,
@@ -203,7 +203,8 @@ impl FirewallWorker {
             };
             let batch: Vec<FirewallCommand> =
                 first.into_iter().chain(self.commands.ready().take(BATCH)).collect();
-            // A plan would restore the table that `palisade panic-open` has just removed.
+            // Check the switch first: a plan would restore the table that `palisade panic-open` has
+            // just removed.
             if batch.iter().any(|command| matches!(command, FirewallCommand::Plan { .. })) {
                 self.switch.next_poll = Duration::ZERO;
                 self.poll_switch();
@@ -235,7 +236,7 @@ impl FirewallWorker {
         self.may_drop() && self.has_converged && self.watching.is_none()
     }
 
-    /// Follows `palisade panic-open`.
+    /// Reads the switch of `palisade panic-open`, and acts on a change.
     fn poll_switch(&mut self) {
         let before = self.may_drop();
         let ordered_at = self.switch.ordered_at();
@@ -257,7 +258,7 @@ impl FirewallWorker {
         self.ask_for_plan();
     }
 
-    /// Forgets all that this host has decided by itself.
+    /// Clears everything that this host has decided without the log.
     fn clear_provisional(&mut self) {
         self.provisional.clear();
         self.pairs.clear();
@@ -317,7 +318,7 @@ impl FirewallWorker {
                     let rate_limit = self.is_blocking().then(|| self.rate_limits.start(system, lasts, now));
                     changes.extend(rate_limit.flatten());
                 }
-                // The caller waits, so these go to the kernel at once.
+                // The caller waits, so probes go to the kernel at once.
                 FirewallCommand::Probe { source, lasts, reply } => {
                     let address = source.ip();
                     let port = source.port();
@@ -342,7 +343,7 @@ impl FirewallWorker {
                     self.ask_for_plan();
                 }
                 FirewallCommand::Plan { plan, upto } => {
-                    // Changes so far may be missing in the plan.
+                    // Apply the batch's earlier changes first, since the plan may lack them.
                     self.apply(&std::mem::take(&mut changes), now);
                     self.converge(&plan, upto, now);
                 }
@@ -360,7 +361,8 @@ impl FirewallWorker {
         is_over
     }
 
-    /// On a mirror port the fast path protects nothing, and hides blocked sources from the sensor.
+    /// Pauses the XDP fast path. On a mirror port it protects nothing, and hides blocked sources
+    /// from the sensor.
     fn pause_fast_path(&mut self, lasts: Duration) {
         let now = self.host.clocks.now().monotonic;
         if self.fast_path == UseFastPath::Auto && self.fast_path_paused_until <= now {
@@ -371,7 +373,7 @@ impl FirewallWorker {
             self.fast_path_paused_until.max(now + lasts.min(BlockChange::PROOF_LASTS));
     }
 
-    /// Follows a change of the plan, and returns the kernel's changes for it.
+    /// Records a change of the plan, and returns the kernel's changes for it.
     fn follow(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
         let mut changes: Vec<Change> =
             change.overruled.iter().filter_map(|source| self.lift_everywhere(*source)).collect();
@@ -406,7 +408,8 @@ impl FirewallWorker {
         changes
     }
 
-    /// Like [`Self::lift`], but only for the blocks that apply at all systems.
+    /// Ends only those provisional blocks of a source that apply at all telephone systems, and
+    /// returns the kernel's change.
     fn lift_everywhere(&mut self, source: IpAddr) -> Option<Change> {
         if self.provisional.lift_ports(source) {
             self.ask_for_plan(); // The plan has the other blocked ports of this address.
@@ -414,13 +417,13 @@ impl FirewallWorker {
         self.provisional.lift(source).then_some(Change::Unblock { address: source })
     }
 
-    /// The kernel's changes for what a change of the plan says about servers.
+    /// Returns the kernel's changes for the blocks between servers in a change of the plan.
     fn pair_changes(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
         let mut changes: Vec<Change> =
             change.addresses.keys().flat_map(|source| self.pairs.lift(*source)).collect();
         if let Some(pairs) = &change.pairs {
-            // A sensor that did not know a server's new address yet has blocked it as an unknown
-            // source.
+            // Lift mistaken blocks: a sensor that did not know a server's new address yet has
+            // blocked it as an unknown source.
             let mistaken = pairs.keys().filter(|pair| self.provisional.lift(pair.source));
             changes.extend(mistaken.map(|pair| Change::Unblock { address: pair.source }));
             changes.extend(self.pairs.decide(pairs, now));
@@ -428,7 +431,7 @@ impl FirewallWorker {
         changes
     }
 
-    /// Starts or ends a probe; an error says why the kernel drops nothing.
+    /// Starts or ends the drop for a protection test. An error says why the kernel drops nothing.
     fn probe(&mut self, change: Change, now: Timestamp) -> Result<(), ProbeRefusal> {
         if !self.is_enabled {
             return Err(ProbeRefusal::SwitchedOff);
@@ -596,7 +599,8 @@ impl FirewallWorker {
         Ok(())
     }
 
-    /// Ends open connections of newly blocked sources. If the queue is full, they time out.
+    /// Ends the open connections of newly blocked sources. If the queue is full, the connections
+    /// are left to time out.
     fn end_flows(&self, changes: &[Change]) {
         for change in changes {
             if let Change::Block { address, .. } | Change::Provisional { address, .. } = change {
@@ -669,7 +673,7 @@ impl FirewallWorker {
         }
     }
 
-    /// Loads a few networks at a time, so that no block waits for them.
+    /// Loads the countries' networks a few at a time, so that no block waits for them.
     fn load_countries(&mut self) {
         let (Some(firewall), Some(since)) = (&mut self.firewall, self.loads_countries_since) else { return };
         match firewall.step_countries() {
@@ -725,7 +729,7 @@ impl FirewallWorker {
         let is_due = self.repairs.take_due(now);
         if !is_due { return; }
         let Some(firewall) = self.firewall.as_mut() else { return };
-        // An error is no failure yet: the table may change while it is read.
+        // An error does not count as a failure here, since the table may change while it is read.
         if !firewall.is_intact().unwrap_or(false) {
             if self.repairs.repair(now) {
                 tracing::info!("the firewall's table was changed from outside");
@@ -734,8 +738,9 @@ impl FirewallWorker {
         }
     }
 
-    /// Includes new network devices, so that a guest is protected within a second of its start.
-    /// Runs before the counters are read, since that sets the next time.
+    /// Adds new network devices to the firewall, so that a guest is protected within a second of
+    /// its start. It shares the counters' timer, so it must run before reading the counters resets
+    /// that timer.
     fn follow_devices(&mut self) {
         let is_due = self.counters.are_due(&self.host);
         if !is_due { return; }

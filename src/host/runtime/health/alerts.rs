@@ -17,8 +17,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct AlertListTask {
     host: Arc<HostHandle>,
     delay: Duration,
-    /// The tracker and the term in which it was created. Each term starts a new one, since this
-    /// host observed nothing while it did not lead.
+    /// The alert tracker, and the Raft term in which it was created. Each term gets a new tracker,
+    /// since this host observed nothing while it was not the leader.
     tracker: (log_format::ids::Term, Tracker),
 }
 

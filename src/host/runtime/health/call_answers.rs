@@ -1,4 +1,5 @@
-//! Answers questions about the calls that this host has recorded. It reads files, and so it blocks.
+//! Answers queries about the calls that this host has recorded. The functions read files, and so
+//! they block.
 
 use api::ports::{CallAnswer, CallQuery, CallQuestion};
 use api_types::compute::{CallFilter, CallGap, CallGapCode};

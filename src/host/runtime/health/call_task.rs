@@ -28,15 +28,16 @@ use crate::runtime::sensing::sensor::SensorState;
 
 const STEP: Duration = Duration::from_secs(1);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Each time this many streams are counted, the next reading of audio is delayed by a second, up to
-/// the longest pause.
+/// For every this many audio streams, the next reading of the counters is delayed by one second, up
+/// to `LONGEST_PAUSE`.
 const STREAMS_OF_A_SECOND: u32 = 1_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
-/// How often old records are removed, and a ledger learns the phones that the host knows.
+/// How often old records are removed, and each system's call ledger is given the phones that the
+/// host knows.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
 /// How long a host must have had a leader before it treats an unknown server as deleted.
 const CATCHING_UP: Duration = Duration::from_secs(5);
-/// The store takes at most the space on its disk divided by this, since the log needs that disk
+/// The store may use at most its disk's space divided by this number, since the log needs that disk
 /// too.
 const PARTS_OF_THE_DISK: u64 = 4;
 
@@ -51,7 +52,7 @@ pub(crate) struct CallTask {
     led_since: Option<Duration>,
     /// The revision of the servers' state for which the store was last tidied.
     tidied: Option<u64>,
-    /// The addresses whose ledgers have learnt their phones since the last maintenance.
+    /// The addresses whose call ledgers have been given their phones since the last maintenance.
     informed: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
     store_problem: Option<String>,
@@ -68,7 +69,8 @@ impl BackgroundTask for CallTask {
             self.tidied = None;
             self.informed = BTreeSet::new();
         }
-        // Audio is read after the messages are taken, so a call that has ended has all its packets.
+        // Collect the messages before reading the audio counters, so that a call that has ended has
+        // all its packets counted.
         let mut step = self.gather();
         if self.next_reading <= now {
             step.audio = self.audio(&step).await;
@@ -77,7 +79,7 @@ impl BackgroundTask for CallTask {
                 .unwrap_or(u32::MAX);
             self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
         }
-        // Packets have the times of the system's clock, also just after it was set.
+        // Use the system's clock, since packets are stamped with it, even just after it was set.
         step.now = self.host.clocks.system();
         // A host that is still fetching the log does not know all servers and settings yet.
         let cluster = self.host.cluster();

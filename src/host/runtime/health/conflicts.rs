@@ -43,7 +43,7 @@ impl BackgroundTask for ConflictTask {
             by_network.entry(network).or_default().push(address);
         }
         for (network, addresses) in by_network {
-            // A probe that fails neither begins nor ends a conflict.
+            // A failed probe neither raises nor clears a conflict.
             let Some(found) = self.engines.find_foreign_machines(this, network, addresses.clone()).await else {
                 continue;
             };

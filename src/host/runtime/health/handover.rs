@@ -1,6 +1,5 @@
-//! Moves the data that hosts keep of a server outside the log along with that server: its phones,
-//! its metrics and the summaries of its calls. One background task fetches all three with one
-//! request.
+//! Moves the data that hosts keep outside the log along with its server: the server's phones, its
+//! metrics and the summaries of its calls. One background task fetches all three with one request.
 //!
 //! A host that could receive a server polls the server's current host every few seconds, so the
 //! data also survives a failover. A host that has received a server polls each other host until

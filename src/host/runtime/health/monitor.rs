@@ -45,25 +45,27 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The time between two polls, while nothing starts and the servers' state in the log is the same.
+/// The time between two polls while no server starts and the servers' state in the log is
+/// unchanged.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The time between two polls while a server's first answer is awaited.
 const POLL_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
 /// How long the engine service may take to report liveness, or to run the health checks.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
-/// How long a named system counts as answering after it has served.
+/// How long a named system (a PBX that is no server of the cluster) counts as answering after it
+/// has served a request.
 const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
 /// How long after its start a server's phones are woken and counted for a task.
 const YOUNG_RUN: Duration = Duration::from_secs(600);
 /// A server without a health check is assumed to serve after this time.
 const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 
-/// A server's watch, with the check that its replies were for.
+/// A server's [`Watch`], with the health check that its replies belong to.
 #[derive(Default)]
 struct Watched {
     watch: Watch,
     check: Option<HealthCheckSetting>,
-    /// The port of an OPTIONS request whose answer the log does not know yet.
+    /// The port at which the server has answered OPTIONS, if the log does not have that port yet.
     new_port: Option<u16>,
     /// Whether a run has ended on this host, which shows that the present one did not arrive by a
     /// live move.
@@ -78,8 +80,8 @@ struct Watched {
 }
 
 impl Watched {
-    /// Counts the traffic that the server has served as an answer, if it matches the server's
-    /// check. Returns the port of that traffic if the host may choose the check.
+    /// Counts SIP traffic that the server has served as an answer to its health check, if it
+    /// matches that check. Returns the port of that traffic if the host may choose the check.
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
         let chosen = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
@@ -101,11 +103,12 @@ impl Watched {
     }
 }
 
-/// A server at one poll.
+/// The data of one server at one poll.
 #[derive(Clone, Copy)]
 struct HealthSample<'a> {
     server: &'a Server,
-    /// Since when the log had the server's state, as read before its liveness.
+    /// Since when the server has had its current state in the log. This is read before the server's
+    /// liveness.
     log_since: Timestamp,
     liveness: Option<&'a Liveness>,
     now: Now,
@@ -181,7 +184,8 @@ impl ServiceMonitor {
         }
     }
 
-    /// `None` if the engine service does not answer, or is too old to know the request.
+    /// Queries the liveness of servers and pools; `None` if the engine service does not answer, or
+    /// is too old to know the request.
     async fn liveness(&self) -> Option<Liveness> {
         let answer = timeout(ENGINE_TIMEOUT, self.engines.execute(EngineRequest::Liveness)).await;
         if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer { Some(liveness) } else { None }
@@ -227,7 +231,7 @@ impl ServiceMonitor {
         poll
     }
 
-    /// What a telephone system serves, without the failures that a person has dismissed.
+    /// Summarises a telephone system's service, without the failures that a user has dismissed.
     fn summary(&self, blocks: Blocks<'_>, about: &AlertTarget, addresses: &[IpAddr]) -> Summary {
         let log = &blocks.views.mail.alerts;
         if log.has_dismissals() {
@@ -324,7 +328,7 @@ impl ServiceMonitor {
         if is_young { poll.reports.extend(self.bring_phones_back(compute, sample, run, back)); }
     }
 
-    /// Follows whether a running server serves. Returns the report that ends its outage.
+    /// Tracks whether a running server serves its phones. Returns the report that ends its outage.
     fn follow_service(
         &mut self,
         blocks: Blocks<'_>,
@@ -427,8 +431,8 @@ impl ServiceMonitor {
         is_young
     }
 
-    /// Wakes the phones of a server that has begun to answer. Returns their count for its task, once
-    /// all are back or the wait is over.
+    /// Wakes the phones of a server that has begun to answer. Once all phones are back or the wait
+    /// is over, returns their count for the server's task.
     fn bring_phones_back(
         &mut self,
         compute: &Compute,
@@ -438,7 +442,8 @@ impl ServiceMonitor {
     ) -> Option<Report> {
         let HealthSample { server, now, .. } = sample;
         let watched = self.servers.get_mut(&server.id)?;
-        // A phone that connects too early is refused, and then waits for a minute or more.
+        // Wait until the server answers: a phone that connects too early is refused, and then waits
+        // for a minute or more.
         let answers = watched.watch.has_answered_lately(now.monotonic)
             || (watched.check.is_none() && run >= UNCHECKED_BOOT);
         let serves = answers && compute.unreachable(server).is_none();
@@ -531,14 +536,15 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
     servers.iter().filter(fails).map(|facts| facts.id).collect()
 }
 
-/// Whether a server that a site has taken over, and that has no chosen check, may still boot.
+/// Whether a server may still be booting after a site has taken it over. This applies only to
+/// servers without a chosen health check.
 fn is_new_at_site(compute: &Compute, server: &Server, run: Option<Duration>) -> bool {
     compute.outages().open_of(server.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && ServerOption::check(&server.profile.options).is_none()
         && run.is_some_and(|run| run < server.boot_limit())
 }
 
-/// Whether a server has recently moved to its host while it ran.
+/// Whether a server has recently arrived by a live move.
 pub(super) fn has_come_live(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
         .server(id)
@@ -554,7 +560,7 @@ fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
     }
 }
 
-/// The faults of pools that have begun, and those that are over or whose pool was removed.
+/// Reports new faults of pools, and faults that are over or whose pool was removed.
 fn pool_changes(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));

@@ -25,12 +25,12 @@ const REMOTE: [&str; 15] = [
     "fuse.juicefs",
 ];
 
-/// What the log has yet to learn of this host's mounts.
+/// Returns reports for the changes of this host's mounts that the log does not have yet.
 pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
-    // The mount table is read, because a call on the folder itself would hang if its file server
-    // does.
+    // Read the mount table, because a system call on the folder itself would hang if its file
+    // server does.
     let table = if folders.is_empty() { None } else { proc::mounts().ok() };
     let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));

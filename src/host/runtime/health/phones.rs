@@ -1,4 +1,4 @@
-//! The phones of a telephone system as users see them, each with whether it is blocked.
+//! Lists the phones of a telephone system for users, and marks those that are blocked.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -25,7 +25,7 @@ use crate::runtime::state::naming;
 /// The most phones in one answer, which must fit into a message between hosts.
 const MAX_PHONES_IN_AN_ANSWER: usize = 2_000;
 
-/// The cluster's blocks at one time, with what only this host knows of addresses.
+/// The cluster's blocks at one time, together with this host's local knowledge of addresses.
 #[derive(Clone, Copy)]
 pub(super) struct Blocks<'a> {
     pub(super) host: &'a HostHandle,
@@ -63,7 +63,7 @@ impl<'a> Blocks<'a> {
         .len()
     }
 
-    /// What a system serves, in the form of the API and as facts for the alerts.
+    /// Summarises a system's service, both in the API's form and as facts for the alerts.
     pub(super) fn service(
         self,
         about: &AlertTarget,
@@ -104,8 +104,9 @@ impl<'a> Blocks<'a> {
         (service, facts)
     }
 
-    /// Judges whether a system's phones are blocked. This host may have forgotten the office of an
-    /// open alert, or never have known it. So the log's known sources of that time count too.
+    /// Judges whether a system's phones are blocked. This host may have forgotten the office (the
+    /// phones behind one address) of an open alert, or never have known it. So the log's known
+    /// sources from the time of the alert count too.
     fn passage(self, about: &AlertTarget, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
         let open = if blocked == 0 { self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)) } else { None };
         let pairs = open.into_iter().flat_map(|open| {
@@ -147,8 +148,8 @@ pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
     server.profile.addresses().map(|address| address.address).collect()
 }
 
-/// The addresses of a named telephone system that are no server's. In a named network they
-/// are those that serve SIP.
+/// The addresses of a named telephone system that do not belong to a server. If the name stands for
+/// a network, these are its addresses that serve SIP.
 pub(super) fn addresses_in(
     network: IpNet,
     serving: &BTreeSet<SocketAddr>,

@@ -1,4 +1,4 @@
-//! Hands what this host has seen of its telephone systems to the API and to other hosts.
+//! Serves this host's reports on its telephone systems to the API and to other hosts.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -81,17 +81,17 @@ impl HealthReports {
     }
 
     pub(super) fn publish(&self, health: HostHealth) {
-        self.keep(self.host.identity.host, health);
+        self.cache_report(self.host.identity.host, health);
     }
 
-    fn keep(&self, host: HostId, health: HostHealth) {
+    fn cache_report(&self, host: HostId, health: HostHealth) {
         let now = self.host.clocks.now().monotonic;
         let mut reports = lock(&self.reports);
         reports.retain(|_, (at, _)| now < *at + REPORT_LASTS);
         reports.insert(host, (now, Arc::new(health)));
     }
 
-    fn kept(&self, host: HostId, within: Duration) -> Option<Arc<HostHealth>> {
+    fn cached_report(&self, host: HostId, within: Duration) -> Option<Arc<HostHealth>> {
         let now = self.host.clocks.now().monotonic;
         lock(&self.reports)
             .get(&host)
@@ -150,18 +150,18 @@ impl HealthReports {
 
 impl Health for HealthReports {
     fn own_report(&self) -> Arc<HostHealth> {
-        self.kept(self.host.identity.host, REPORT_LASTS).unwrap_or_default()
+        self.cached_report(self.host.identity.host, REPORT_LASTS).unwrap_or_default()
     }
 
     fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {
         async move {
             if host != self.host.identity.host
-                && self.kept(host, REPORT_IS_FRESH).is_none()
+                && self.cached_report(host, REPORT_IS_FRESH).is_none()
                 && let Some(health) = self.ask(host, PeerRequest::Report, REPORT_TIMEOUT).await
             {
-                self.keep(host, health);
+                self.cache_report(host, health);
             }
-            self.kept(host, REPORT_LASTS)
+            self.cached_report(host, REPORT_LASTS)
         }
         .boxed()
     }

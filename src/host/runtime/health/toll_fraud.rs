@@ -32,7 +32,7 @@ const PROBLEM_LASTS: Duration = Duration::from_secs(120);
 /// A request in flight. It returns the description of its failure, if any.
 type Request = JoinHandle<Option<String>>;
 
-/// `None` for a server that the log does not have.
+/// Builds a system's policy against toll fraud; `None` for a server that the log does not have.
 pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
     let compute = &views.compute;
     let settings = views.settings.current();
@@ -113,7 +113,7 @@ impl TollWork {
             if request.is_none() && *orders != TollOrders::default() {
                 let definition = run_config(&views.compute, &server.profile, &server.place.pool);
                 let asked = EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
-                *request = Some(tokio::spawn(order(engines.clone(), server.profile.name.clone(), asked)));
+                *request = Some(tokio::spawn(send_request(engines.clone(), server.profile.name.clone(), asked)));
             }
             request.is_some()
         });
@@ -122,7 +122,7 @@ impl TollWork {
             let host = Arc::clone(host);
             self.reporting = Some(tokio::spawn(async move {
                 for report in reports {
-                    // A report that is lost comes again with the next step.
+                    // If the report is lost, the next step repeats it.
                     let body = CommandBody::compute(ComputeCommand::Report(report));
                     drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
                 }
@@ -136,7 +136,7 @@ impl TollWork {
 }
 
 /// Sends a request to the engine service. Returns the description of its failure, if any.
-async fn order(engines: Client, name: String, request: EngineRequest) -> Option<String> {
+async fn send_request(engines: Client, name: String, request: EngineRequest) -> Option<String> {
     let problem = match timeout(ENGINE_TIMEOUT, engines.execute(request)).await {
         Ok(answer) => answer.err()?.to_string(),
         Err(_) => "the engine service does not answer".to_owned(),

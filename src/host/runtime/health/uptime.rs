@@ -1,5 +1,5 @@
-//! Follows when one server serves and when it does not, for the records of its outages. It reads no
-//! clock: times are those of the log.
+//! Tracks when one server is in service, for the records of its outages. This module reads no
+//! clock; its times are those of the log.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub(super) enum ServiceSample {
     Unclear,
 }
 
-/// What a host has seen of a server since its last outage.
+/// The availability of one server since its last outage.
 #[derive(Debug, Default)]
 pub(super) struct Uptime {
     /// Since when the server has served without a break.
@@ -61,8 +61,8 @@ impl Uptime {
         }
     }
 
-    /// The report that the log still lacks. `is_open`: the log has an open outage. `last_end` is
-    /// the end of the outage before.
+    /// Returns the report that the log still lacks. `is_open` says whether the log has an open
+    /// outage, and `last_end` is the end of the previous outage.
     pub(super) fn report(
         &mut self,
         is_open: bool,

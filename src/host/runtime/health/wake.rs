@@ -1,5 +1,5 @@
-//! Wakes the phones that hold TCP connections of a server's earlier run. Without that they would
-//! notice only at their next registration.
+//! Wakes the phones that still have TCP connections to a server's earlier run. Otherwise they would
+//! notice the restart only at their next registration.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use tokio::time::timeout;
 /// The pauses between the rounds of one run, in seconds. A connection that the server has reset
 /// gets no further ACK.
 const PAUSES: [u64; 5] = [1, 3, 6, 15, 45];
-/// How far behind the connection the ACKs of even and odd rounds are. A peer answers only an ACK
-/// that is behind, and the server's last bytes may not have reached it.
+/// How many bytes the ACKs lag behind the connection's sequence number, in even and in odd rounds.
+/// A peer answers only an ACK that is behind, and the server's last bytes may not have reached it.
 const BYTES_BEHIND: [u32; 2] = [1, 2_000];
 /// How long the engine service may take for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The rounds of one run of a server.
+/// The progress of waking the phones of one run of a server.
 #[derive(Default)]
 pub(super) struct Waking {
     rounds: usize,
@@ -37,7 +37,7 @@ impl Waking {
             && self.sending.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// The requests of the next round. The first one lets the server's resets pass again.
+    /// Builds the requests of the next round. The first one stops hiding the server's TCP resets.
     pub(super) fn requests(&self, compute: &Compute, server: &Server, dead: &[Connection]) -> Vec<EngineRequest> {
         let behind = BYTES_BEHIND.get(self.rounds % BYTES_BEHIND.len()).copied().unwrap_or(1);
         let ack = |&Connection { own: address, peer, sequence, acknowledged }: &Connection| DeadConnection {

@@ -24,12 +24,12 @@ const SILENT_AFTER: Duration = Duration::from_secs(10);
 const RESTART_AFTER: Duration = Duration::from_secs(15);
 /// How long after an answer a server counts as answering.
 const ANSWER_LASTS: Duration = Duration::from_secs(60);
-/// Two measurements of the start of one run differ by less than this.
+/// Two measured start times belong to the same run if they differ by less than this.
 const SAME_RUN: Duration = Duration::from_secs(5);
 /// A server is in a crash loop once it has ended this often within this time.
 const REPEATED_ENDINGS: (usize, Duration) = (2, Duration::from_secs(600));
-/// A server has left a crash loop once it has run this long, and twice as long as before its last
-/// ending.
+/// A server has left a crash loop once it has run at least this long, and twice as long as its
+/// previous run.
 const STABLE_RUN: Duration = Duration::from_secs(45);
 
 /// What is known of a server's phones. This decides the state of a PBX that ignores unknown
@@ -62,7 +62,7 @@ impl Phones {
 /// What a host remembers of a server's present run.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
-    /// The length of the run at the last poll, and the time of that look.
+    /// The length of the run at the last poll, and the time of that poll.
     run: Option<(Duration, Duration)>,
     answered_at: Option<Duration>,
     asked_at: Option<Duration>,
@@ -72,7 +72,7 @@ pub(super) struct Watch {
     is_unreachable: bool,
     /// Whether the server has answered a check from outside in this run.
     has_answered_unknown_sources: bool,
-    /// Since when the server has answered checks only from nearby.
+    /// Since when the server has answered checks only from nearby (its own network).
     nearby_since: Option<Duration>,
     lacks_gateway: bool,
     /// When the server last answered a phone or a trunk.
@@ -81,7 +81,8 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    /// Takes the length of the server's run. Returns whether the run of the last poll has ended.
+    /// Records the length of the server's current run. Returns whether the run seen at the last
+    /// poll has ended.
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(before, at)| {
             length.is_none_or(|length| length < before || length + SAME_RUN < before + now.saturating_sub(at))
@@ -97,7 +98,7 @@ impl Watch {
         has_ended
     }
 
-    /// The server has answered a phone or a trunk this long ago.
+    /// Records that the server answered a phone or a trunk this long ago.
     pub(super) fn served(&mut self, ago: Duration, now: Duration) {
         if let Some(at) = now.checked_sub(ago) && self.run.is_none_or(|(length, _)| ago <= length) {
             self.served_at = Some(at);
@@ -130,7 +131,7 @@ impl Watch {
         is_due
     }
 
-    /// Takes the reply to the last check, unless that was sent to an earlier run.
+    /// Records the reply to the last check, unless that check was sent to an earlier run.
     pub(super) fn replied(&mut self, reply: HealthCheckResult) {
         let Some(asked) = self.asked_at else { return };
         self.is_unreachable = reply == HealthCheckResult::Unknown;
@@ -150,8 +151,9 @@ impl Watch {
         }
     }
 
-    /// Whether an answer from nearby is enough. It is not for a server that ignores its phones, nor
-    /// for one that has stopped answering unknown sources and has no working phone.
+    /// Whether an answer from nearby (the server's own network) is enough. It is not enough for a
+    /// server that ignores its phones, nor for one that has stopped answering unknown sources and
+    /// has no working phone.
     fn may_drop_unknown_sources(&self, now: Duration) -> bool {
         match self.phones {
             Phones::Registered | Phones::CutOff => true,
@@ -185,7 +187,7 @@ impl Watch {
         }
     }
 
-    /// Forgets the replies, since they belong to another check.
+    /// Forgets the replies, because the server's health check has changed.
     pub(super) fn check_changed(&mut self) {
         self.asked_at = None;
         self.misses = None;
@@ -223,14 +225,15 @@ impl Watch {
         self.misses.map(|(first, _)| first)
     }
 
-    /// Whether a silent server has had its time to come back by itself. A PBX that answers from
-    /// nearby does not hang.
+    /// Whether a silent server has had enough time to recover by itself. A PBX that answers from
+    /// nearby does not hang, and is not restarted.
     pub(super) fn is_restart_due(&self) -> bool {
         self.nearby_since.is_none()
             && self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
     }
 
-    /// `boot_limit` is how long the server may take to its first answer; `None`: it needs none.
+    /// Judges the server's condition. `boot_limit` is how long it may take until its first answer;
+    /// `None` if it need not answer.
     pub(super) fn condition(
         &self,
         liveness: Option<&ServerLiveness>,
@@ -359,12 +362,12 @@ mod tests {
     fn a_server_that_drops_unknown_sources_is_judged_by_its_phones_and_never_restarted() {
         use ServerCondition::{Running, Silent};
         let cases = [
-            // As after an upgrade, or with a firewall from the start.
+            // This case occurs after an upgrade, or if the server had a firewall from the start.
             (0, Phones::Unknown, None, Running, false),
             (0, Phones::Registered, None, Running, true),
             (0, Phones::Ignored, Some(100), Silent, false),
             (0, Phones::Ignored, Some(580), Running, true),
-            // Its firewall has closed meanwhile.
+            // The server's firewall has closed meanwhile.
             (100, Phones::Unknown, None, Silent, false),
             (100, Phones::Unknown, Some(50), Silent, false),
             (100, Phones::Unknown, Some(200), Running, false),

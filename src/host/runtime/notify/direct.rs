@@ -25,7 +25,7 @@ pub(crate) struct DirectAlertTask {
     notifier: Arc<Notifier>,
     alerts: DirectAlerts,
     saved: DirectOutbox,
-    /// Why an attempt has failed, while messages wait.
+    /// The error of the last failed attempt, as long as messages are waiting.
     error: Option<String>,
 }
 
@@ -100,8 +100,8 @@ fn load(data: &DataDirectory) -> anyhow::Result<DirectOutbox> {
 
 fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     let row = |host: &HostView| views.hosts.get(host.id).filter(|row| row.state != HostState::Removed);
-    // A sensor-only host lacks the key of the mail server's password, and one that is too old
-    // is no part of the cluster.
+    // Two kinds of hosts cannot send: a sensor-only host lacks the key for the mail server's
+    // password, and a host that is too old is no part of the cluster.
     let can_send = |host: &&HostView| {
         let may_vote = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
         host.unknown_since.is_none()

@@ -31,7 +31,7 @@ use crate::runtime::secrets::vault::Vault;
 /// The timeout for sending one mail. Some mail servers scan a mail for minutes, but the attempt
 /// must end before this host's five-minute claim on the message expires.
 const MAIL_TIMEOUT: Duration = Duration::from_secs(240);
-/// How long a mail server may take for a test mail, for which a person waits.
+/// How long a mail server may take for a test mail. A user waits for the result.
 const TEST_MAIL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The timeout for the mail of a direct alert. The host notices no other such alert meanwhile.
 const DIRECT_MAIL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -54,7 +54,8 @@ pub(crate) struct Notifier {
     token: Mutex<Option<KeptToken>>,
 }
 
-/// An access token, with the settings that it is for and the monotonic time until which it is used.
+/// A cached access token, with the settings that it belongs to and its expiry by the monotonic
+/// clock.
 struct KeptToken {
     server: MailServer,
     text: String,
@@ -172,7 +173,7 @@ impl Notifier {
         server.ok_or_else(|| Undelivered::by_server("the cluster has no mail server"))
     }
 
-    /// Posts an incident to the webhook of the settings.
+    /// Posts an incident to the configured webhook.
     async fn post(&self, incident: &incidents::Incident) -> Result<(), Undelivered> {
         self.post_again(incident, 1).await
     }
@@ -190,7 +191,7 @@ impl Notifier {
         let url = self.vault.whole_url(None, &settings.webhook, settings.sealed_webhook).await;
         let url = url.map_err(Undelivered::by_server)?;
         let posted = self.fetcher().post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT).await;
-        // The error leaves out the URL, since that of a chat's webhook is a secret.
+        // Leave the URL out of the error, since the URL of a chat's webhook is a secret.
         posted.map_err(|error| {
             let failed = webhook::undelivered(&error.reason, attempt, self.host.clocks.system());
             Undelivered { reason: without_keys_of(&url, &failed.reason), ..failed }
@@ -219,7 +220,7 @@ impl Notifier {
         Ok(())
     }
 
-    /// The secret with which a server's account signs in, and until when if it is an access token.
+    /// Returns the password or access token for the mail server's account, with the token's expiry.
     async fn password_or_token(
         &self,
         server: &MailServer,

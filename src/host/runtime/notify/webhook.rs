@@ -15,10 +15,11 @@ use projections::feeds::provider;
 use ring::hmac;
 use serde_json::json;
 
-/// The pause after a webhook has said that it is gone. Discord bans clients that keep asking.
+/// The pause after a webhook has answered that it no longer exists. Discord bans clients that keep
+/// posting.
 const GONE_PAUSE: Duration = Duration::from_secs(3_600);
 
-/// The URL to post to. Discord reports that it has not stored a message only if the URL asks it to
+/// The URL to post to. Discord reports a failure to store a message only if the URL asks it to
 /// wait.
 pub(super) fn url(url: String, form: WebhookForm) -> String {
     if form != WebhookForm::Discord || url.contains("wait=") {
@@ -27,7 +28,7 @@ pub(super) fn url(url: String, form: WebhookForm) -> String {
     format!("{url}{}wait=true", if url.contains('?') { '&' } else { '?' })
 }
 
-/// What a failure of this attempt means for the message and for those behind it.
+/// Decides what a failed attempt means for this message and for those queued behind it.
 pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Undelivered {
     let (status, retry_after) = if let Reason::Status(status) = reason {
         (*status, None)
@@ -67,8 +68,8 @@ pub(super) fn request(
     Ok(request.body(Full::new(Bytes::from(body)))?)
 }
 
-/// The body in the form that the webhook expects. The text may quote an attacker, so for a chat it
-/// is escaped: it must not mention users, link or format.
+/// Builds the body in the form that the webhook expects. The text may quote an attacker, so for a
+/// chat it is escaped: it must not produce mentions, links or formatting.
 fn body(incident: &Incident, form: WebhookForm) -> serde_json::Result<Vec<u8>> {
     let text = format!("Palisade: {}", incident.text);
     match form {

@@ -23,11 +23,11 @@ use rustls_pki_types::pem::PemObject;
 
 use crate::runtime::identity::{remove, rename};
 
-/// Bytes of a key's hash in the name of its waiting file.
+/// How many bytes of a prepared key's hash go into its file name.
 const MARK_BYTES: usize = 8;
 
-/// The trusted authorities: those of the host's own file that are not retired, then those that the
-/// log added.
+/// Lists the trusted CAs: first those in the host's own file that are not retired, then those that
+/// the log has added.
 pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
     let held: Result<Vec<CertificateDer<'static>>, _> = CertificateDer::pem_slice_iter(file).collect();
     let held = held.context("read the authorities from PEM")?;
@@ -44,12 +44,12 @@ pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
     Ok(pem.into_bytes())
 }
 
-/// The key hash of the newest authority in the log, which signs certificates.
+/// The key hash of the newest CA in the log, which is the one that signs certificates.
 pub(crate) fn newest(trust: &Trust) -> Option<[u8; 32]> {
     trust.added.last().and_then(|der| key_hash(&CertificateDer::from(der.clone())).ok())
 }
 
-/// The certificate that links this authority to the one before; `None` for the first authority.
+/// The cross-signed certificate that links this CA to its predecessor; `None` for the first CA.
 pub(crate) fn link(trust: &Trust, signer: [u8; 32]) -> Option<String> {
     let named = trust
         .added
@@ -63,7 +63,7 @@ pub(crate) fn hashes(ca_pem: &[u8]) -> anyhow::Result<Vec<[u8; 32]>> {
     Ok(authority_hashes(ca_pem)?)
 }
 
-/// The authority's key on this host's disk.
+/// The file with the key of the cluster's CA on this host.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyFile(pub(crate) PathBuf);
 
@@ -73,25 +73,26 @@ impl KeyFile {
         hash_at(&self.0)
     }
 
-    /// Writes a key that does not sign yet. Other prepared keys stay: the log decides which one
-    /// becomes the authority's.
+    /// Writes a new key that does not sign yet. Other prepared keys are kept, since the log decides
+    /// which one becomes the CA's key.
     pub(crate) fn prepare(&self, key_pem: &str) -> anyhow::Result<()> {
-        let path = self.waiting(&provision::key_hash(key_pem)?);
+        let path = self.prepared_path(&provision::key_hash(key_pem)?);
         remove(&path)?;
         Ok(provision::write_new(&path, key_pem)?)
     }
 
-    /// Signs with this key from now on. After a crash the file holds the old key or the new one.
+    /// Makes this key the signing key. After a crash the file has either the old key or the new
+    /// one.
     pub(crate) fn install(&self, key_pem: &str) -> anyhow::Result<()> {
         self.prepare(key_pem)?;
-        rename(&self.waiting(&provision::key_hash(key_pem)?), &self.0)
+        rename(&self.prepared_path(&provision::key_hash(key_pem)?), &self.0)
     }
 
-    /// Signs with the prepared key from now on, if it belongs to the newest authority. Safe to
-    /// repeat after a crash, and to call from two tasks at once.
+    /// Makes a prepared key the signing key, if it belongs to the newest CA. Safe to repeat after a
+    /// crash, and to call from two tasks at once.
     pub(crate) fn adopt(&self, trust: &Trust) -> anyhow::Result<()> {
         let Some(newest) = newest(trust) else { return Ok(()) };
-        let prepared = self.waiting(&newest);
+        let prepared = self.prepared_path(&newest);
         if hash_at(&prepared) != Some(newest) {
             return Ok(());
         }
@@ -101,15 +102,15 @@ impl KeyFile {
         }
     }
 
-    /// Where a key waits until the log has its authority.
-    fn waiting(&self, hash: &[u8; 32]) -> PathBuf {
+    /// The path at which a prepared key is stored until the log has its CA.
+    fn prepared_path(&self, hash: &[u8; 32]) -> PathBuf {
         let mark = data_encoding::HEXLOWER.encode(hash.split_at(MARK_BYTES).0);
         let mut name = self.0.as_os_str().to_owned();
         name.push(format!(".{mark}.new"));
         PathBuf::from(name)
     }
 
-    /// Whether this is the key of the authority that signs.
+    /// Whether the file has the key of the CA that currently signs.
     pub(crate) fn is_current(&self, trust: &Trust) -> bool {
         match newest(trust) {
             Some(newest) => self.hash() == Some(newest),

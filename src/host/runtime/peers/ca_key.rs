@@ -1,5 +1,5 @@
-//! Background task that fetches the authority's key once this host has a vote: it may become
-//! leader, and then signs certificates. A witness never does.
+//! Background task that fetches the CA's key once this host has a vote, since it may become leader
+//! and then signs certificates. A witness never fetches the key.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Background task that renews this host's certificate with a new key: after 30 of its 90 days,
-//! when another authority begins to sign, or for a new address. New connections of peers and
-//! browsers use it at once. The task also updates the file of trusted authorities from the log.
+//! when another CA begins to sign, or for a new address. New connections of peers and browsers use
+//! it at once. The task also updates the file of trusted CAs from the log.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -31,8 +31,8 @@ const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 const POLL_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// How soon to check again after a failure.
 const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(10);
-/// How often to check after a start, and while a new authority takes over. Renewal needs a leader,
-/// and the leader renews first.
+/// How often to check after a start, and while a new CA takes over. Renewal needs a leader, and the
+/// leader renews first.
 pub(crate) const POLL_INTERVAL_URGENT: Duration = Duration::from_secs(2);
 /// For this long after its start, a host may be missing from the log without a warning.
 const STARTING: Duration = Duration::from_secs(60);
@@ -43,14 +43,14 @@ pub(crate) struct CertificateTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) peers: PeerSender,
-    /// None if the console has a key of its own.
+    /// Sets the console's certificate; `None` if the console has a key of its own.
     pub(crate) console: Option<CertificateSetter>,
     pub(crate) ca_key: KeyFile,
-    /// The authorities that the log names.
+    /// The CAs that the log has recorded.
     pub(crate) trust: watch::Receiver<Trust>,
     /// When to check again, by the monotonic clock.
     pub(crate) next: Duration,
-    /// What [`Self::address_in_log`] was at the last run.
+    /// The result of [`Self::address_in_log`] at the last run.
     pub(crate) address: Option<IpAddr>,
 }
 
@@ -77,7 +77,8 @@ impl BackgroundTask for CertificateTask {
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
-                // The host that can sign may have started a moment later.
+                // Retry soon after a start, since the host that can sign may have started a moment
+                // later.
                 let is_urgent = now < STARTING && self.is_out_of_date();
                 (if is_urgent { POLL_INTERVAL_URGENT } else { POLL_INTERVAL_SHORT }, Some(error))
             }
@@ -89,8 +90,8 @@ impl BackgroundTask for CertificateTask {
 }
 
 impl CertificateTask {
-    /// Trusts the authorities that the log names, and signs with a key that was prepared for the
-    /// newest.
+    /// Updates the trusted CAs from the log, and switches to a key that was prepared for the newest
+    /// CA.
     pub(crate) fn follow_the_log(&self) -> anyhow::Result<()> {
         let trust = self.host.state.trust.borrow().clone();
         self.ca_key.adopt(&trust).context("use the key of the new authority")?;
@@ -107,11 +108,11 @@ impl CertificateTask {
                 self.peers.reconnect();
             }
         }
-        self.show(&tls)
+        self.publish_certificates(&tls)
     }
 
-    /// Publishes this host's authority and those that it trusts.
-    fn show(&self, tls: &PeerTls) -> anyhow::Result<()> {
+    /// Publishes the CA that signed this host's certificate, and the trusted CAs.
+    fn publish_certificates(&self, tls: &PeerTls) -> anyhow::Result<()> {
         let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
         let signer = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
@@ -145,8 +146,8 @@ impl CertificateTask {
         // The leader may have applied more of the log than this host.
         let ca_pem = authority::merged(&[tls.ca_pem, ca_pem].concat(), &self.host.state.trust.borrow())?;
         let next = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
-        // The old certificate is valid for weeks, so it is not replaced by one that peers would
-        // refuse.
+        // Check that peers would accept the new certificate. If not, keep the old one, which is
+        // valid for weeks.
         let signer = authority_of(&next.cert_pem, &next.ca_pem, UnixTime::now())?;
         ensure!(
             signer.is_some(),
@@ -158,7 +159,7 @@ impl CertificateTask {
         if let Some(console) = &self.console {
             console.set(&next.cert_pem, &next.key_pem).context("show the new certificate to browsers")?;
         }
-        self.show(&next)?;
+        self.publish_certificates(&next)?;
         if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| now.since(made) >= RENEW_AFTER) {
             tracing::info!("using a stopgap until a leader signs");
             return Ok(POLL_INTERVAL_SHORT);
@@ -175,18 +176,18 @@ impl CertificateTask {
     }
 
     fn lacks_address(&self, tls: &PeerTls) -> bool {
-        self.address.is_some_and(|address| !names(&tls.cert_pem, address))
+        self.address.is_some_and(|address| !names_address(&tls.cert_pem, address))
     }
 
-    /// Whether a trusted authority signed this host's certificate, and only its dates are wrong.
+    /// Whether a trusted CA signed this host's certificate, and only its dates are wrong.
     fn is_out_of_date(&self) -> bool {
         let Ok(tls) = self.host.certificate.tls() else { return false };
         self.host.state.certificates.borrow().signer.is_some()
             && matches!(authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()), Ok(None))
     }
 
-    /// Whether the leader has renewed its own certificate under that authority; the leader itself
-    /// goes first.
+    /// Whether the leader has renewed its own certificate under the CA `newest`. The leader renews
+    /// before all other hosts.
     fn does_the_leader_sign_with(&self, newest: Option<[u8; 32]>) -> bool {
         let overview = self.host.overview().clone();
         let Some(overview) = overview else { return false };
@@ -197,7 +198,8 @@ impl CertificateTask {
         leader.is_some_and(|leader| leader.status.authority == newest)
     }
 
-    /// Asks the leader, which may be this host, or any host if the leader is unknown.
+    /// Requests a new certificate from the leader, which may be this host, or from any host if the
+    /// leader is unknown.
     async fn next_certificate(&self, tls: &PeerTls, key: &HostKey) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
         let this_host = self.host.identity.host;
         let leader = self.host.leader();
@@ -235,7 +237,7 @@ fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
 }
 
 /// Whether a certificate has this `iPAddress` among its names (RFC 5280, section 4.2.1.6).
-fn names(pem: &[u8], address: IpAddr) -> bool {
+fn names_address(pem: &[u8], address: IpAddr) -> bool {
     let name = match address {
         IpAddr::V4(address) => [&[0x87, 4], address.octets().as_slice()].concat(),
         IpAddr::V6(address) => [&[0x87, 16], address.octets().as_slice()].concat(),
@@ -247,7 +249,7 @@ fn valid_from(pem: &[u8]) -> Option<Timestamp> {
     validity(&CertificateDer::from_pem_slice(pem).ok()?).map(|(from, _)| from)
 }
 
-/// The end of the certificate that lasts longest.
+/// The latest expiry among these certificates.
 fn last_end(pem: &[u8]) -> Option<Timestamp> {
     CertificateDer::pem_slice_iter(pem).filter_map(|certificate| Some(validity(&certificate.ok()?)?.1)).max()
 }

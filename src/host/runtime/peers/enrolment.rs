@@ -1,5 +1,5 @@
-//! The join handler on the cluster port. It admits hosts that show a join token, and renews the
-//! certificates of members. Only the leader signs; any other host refers to the leader.
+//! The join handler on the cluster port. It admits hosts that present a join token, and renews the
+//! certificates of members. Only the leader signs; any other host redirects to the leader.
 
 #![expect(clippy::disallowed_methods, reason = "this shell waits for the authority's key")]
 use std::collections::VecDeque;
@@ -30,22 +30,22 @@ pub(crate) struct EnrolmentService {
     ca: PathBuf,
     ca_key: KeyFile,
     first_members: ConfState,
-    /// Locked while an authority is created.
+    /// Locked while a new CA is created.
     rotating: tokio::sync::Mutex<()>,
     /// The addresses from which the holders of tokens have connected, the oldest first.
     sources: Mutex<VecDeque<([u8; 16], IpAddr)>>,
 }
 
-/// How often, and after which pause, a join request checks whether a new leader has fetched the
-/// authority's key from the others. A client's timeout is longer than all these pauses together.
+/// How many times a join request checks whether a new leader has fetched the CA's key from the
+/// other hosts. A client's timeout is longer than all pauses between these checks together.
 const KEY_POLLS: u32 = 40;
 const KEY_PAUSE: Duration = Duration::from_millis(250);
 /// The maximum number of remembered source addresses: all those of a few hosts that join at once.
 const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
-/// The refusal for a first host of a cluster that asks before its announcement is in the log.
+/// The refusal for a founding host that asks before its announcement is in the log.
 pub(super) const NOT_RECORDED: &str = "the host is not in the log yet";
 
-/// A refusal with its reason, or a referral to another host.
+/// A refusal with its reason, or a redirect to another host.
 type Declined = Certified;
 
 impl JoinHandler for EnrolmentService {
@@ -63,9 +63,9 @@ impl JoinHandler for EnrolmentService {
         self.row(|row| row.host == host && row.state == HostState::Removed).is_some()
     }
 
-    /// An id above all that this host knows belongs to an entry that it has not applied yet. That
-    /// holds because ids rise and are never reused, and the leader signs certificates only for
-    /// hosts in the log.
+    /// Whether a host may have joined in an entry that this host has not applied yet. That is so if
+    /// its id is above all known ids: ids rise and are never reused, and the leader signs
+    /// certificates only for hosts in the log.
     fn may_be_new(&self, host: HostId) -> bool {
         let views = self.host.views();
         self.host.identity.host < host
@@ -87,7 +87,7 @@ impl EnrolmentService {
     }
 
     async fn admit(&self, request: JoinRequest) -> Result<Certified, Declined> {
-        self.lead()?;
+        self.require_leader()?;
         let verifier = self.verifier(JoinTokenId::new(request.token));
         verifier
             .filter(|verifier| request.is_proven_by(verifier))
@@ -105,8 +105,8 @@ impl EnrolmentService {
                 "this version of palisade cannot read the cluster's log; upgrade it and join again",
             ));
         }
-        // The authority is loaded before anything is written to the log, since an admitted host
-        // without a certificate would be useless.
+        // Load the CA before anything is written to the log, since an admitted host without a
+        // certificate would be useless.
         let authority = self.authority().await?;
         let token = JoinTokenId::new(request.token);
         self.check_address(&details, token)?;
@@ -130,8 +130,9 @@ impl EnrolmentService {
         sources.push_back((request.token, request.source));
     }
 
-    /// Whether the joiner has connected from an address. Only then the address is certified and
-    /// never blocked. Any process can use any loopback address, so only its main one counts.
+    /// Whether the joining host has connected from an address. Only such an address is certified
+    /// and exempted from blocks. Any process can use any loopback address, so among those only the
+    /// host's main address counts.
     fn is_proven(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
         let (sources, source) =
             (self.sources.lock().unwrap_or_else(PoisonError::into_inner), address.to_canonical());
@@ -148,10 +149,12 @@ impl EnrolmentService {
                 "address: {address} cannot be reached; give the host's own and a port"
             )));
         }
-        // A joiner that repeats its request has the address itself.
+        // A joining host that repeats its request is already recorded with this address, which is
+        // no conflict.
         let joiner = self.row(|row| row.token == Some(token)).map(|row| row.host);
         let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != joiner);
-        // The rule decides whether a machine may take the place of the host with its name.
+        // Ignore a host with the same name: the cluster's rule decides whether the machine may
+        // replace it.
         taken.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
             let advice = format!(
                 "choose another address or port, or add `--name {name}` if this machine was that host"
@@ -161,7 +164,7 @@ impl EnrolmentService {
     }
 
     async fn certify_again(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
-        self.lead()?;
+        self.require_leader()?;
         let authority = self.authority().await?;
         let row = self.row(|row| row.host == host).ok_or_else(|| refused(NOT_RECORDED))?;
         if row.state == HostState::Removed {
@@ -170,15 +173,15 @@ impl EnrolmentService {
         self.issue(&authority, &row, public_key, Vec::new())
     }
 
-    /// Creates the next authority, and returns the hash of its key. Only the leader does this.
+    /// Creates the next CA, and returns the hash of its key. Only the leader does this.
     pub(crate) async fn rotate(&self, by: Caller) -> Result<[u8; 32], String> {
-        // Two rotations at once would each change the state that the other has checked.
+        // Allow one rotation at a time: two would each change the state that the other has checked.
         let Ok(_alone) = self.rotating.try_lock() else {
             return Err(
                 "an authority is being made just now; look at `palisade cluster authority list`".to_owned()
             );
         };
-        self.succeed(by).await.map_err(|declined| match declined {
+        self.add_next_authority(by).await.map_err(|declined| match declined {
             Certified::Refused { reason } => reason,
             Certified::Elsewhere { .. } | Certified::Issued { .. } => {
                 "another host leads by now; try again".to_owned()
@@ -186,8 +189,8 @@ impl EnrolmentService {
         })
     }
 
-    async fn succeed(&self, by: Caller) -> Result<[u8; 32], Declined> {
-        self.lead()?;
+    async fn add_next_authority(&self, by: Caller) -> Result<[u8; 32], Declined> {
+        self.require_leader()?;
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
         let trusted = authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
@@ -210,7 +213,7 @@ impl EnrolmentService {
         Ok(key_hash)
     }
 
-    /// The authorities that this host trusts, in PEM.
+    /// The CAs that this host trusts, in PEM.
     fn trusted(&self, trust: &Trust) -> Result<Vec<u8>, Declined> {
         let merged = authority::merged(read(&self.ca)?.as_bytes(), trust);
         merged.map_err(|error| failed("read its authorities", &*error))
@@ -223,7 +226,8 @@ impl EnrolmentService {
         public_key: &[u8],
         unproven: Vec<IpAddr>,
     ) -> Result<Certified, Declined> {
-        // A founder's address is from an administrator. A joiner's counts only if it was proven.
+        // An administrator configured a founding host's address. A joining host's address counts
+        // only if the host has connected from it.
         let address = if row.token.is_none() { self.host.addresses.of(row.host, row.peer) } else { None };
         let address = address.map(|address| address.ip());
         let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
@@ -252,8 +256,8 @@ impl EnrolmentService {
         })
     }
 
-    /// Succeeds if this host leads, and otherwise refers to the leader.
-    fn lead(&self) -> Result<(), Declined> {
+    /// Succeeds if this host is the leader, and otherwise redirects to the leader.
+    fn require_leader(&self) -> Result<(), Declined> {
         let leader =
             self.host.leader().ok_or_else(|| refused("the cluster has no leader just now; try again"))?;
         if leader == self.host.identity.host {
@@ -293,11 +297,11 @@ impl EnrolmentService {
         load.map_err(|error| failed("use the authority's key", &error))
     }
 
-    /// Waits for the next leader and refers to it. A witness has no key, and hands the leadership
-    /// on within moments.
+    /// Waits for the next leader and redirects to it. A witness has no CA key, and hands over the
+    /// leadership within moments.
     async fn refer_to_next_leader(&self) -> Declined {
         for _ in 0..KEY_POLLS {
-            if let Err(elsewhere @ Certified::Elsewhere { .. }) = self.lead() {
+            if let Err(elsewhere @ Certified::Elsewhere { .. }) = self.require_leader() {
                 return elsewhere;
             }
             tokio::time::sleep(KEY_PAUSE).await;

@@ -1,5 +1,5 @@
-//! Background task that keeps the files that the log names ([`crate::shared_files`]): it fetches
-//! missing ones from other hosts and deletes those that are no longer named.
+//! Background task that synchronises the files that the log refers to ([`crate::shared_files`]). It
+//! fetches missing files from other hosts, and deletes those that are no longer referred to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
-//! Finds this host's further addresses for the transport, and saves those of the others: a host
-//! may start while the network of the configured addresses is down.
+//! Finds this host's additional addresses for the transport, and saves those of the other hosts. A
+//! host needs them if it starts while the network of the configured addresses is down.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often the machine's addresses are listed.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// In the data directory: a host's id and its further addresses, one host a line.
+/// The file in the data directory that has one line per host, with its id and its additional
+/// addresses.
 const FILE: &str = "further-addresses";
 
 pub(crate) struct PathTracker {
@@ -60,8 +61,8 @@ impl PathTracker {
         if self.allowed == FurtherAddresses::Off {
             return Ok(Vec::new());
         }
-        // Tunnels run over the configured addresses, and all hosts have the gateway of a bridge
-        // that the cluster made.
+        // Leave out tunnels, which run over the configured addresses, and the gateway addresses of
+        // the cluster's bridges, which all hosts share.
         let mut devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
         devices.retain(|device| !tunnelled.contains(&device.name));
@@ -73,7 +74,8 @@ impl PathTracker {
     }
 }
 
-/// The first address of each device comes first: the transport takes only a few.
+/// Selects the addresses to announce. The first address of each device comes first, since the
+/// transport accepts only a few.
 fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) -> Vec<IpAddr> {
     let fits = |address: &&IpAddr| {
         allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)

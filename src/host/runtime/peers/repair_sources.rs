@@ -1,4 +1,4 @@
-//! Fetches from other hosts, at a start, what is damaged in this host's log and chapters.
+//! Fetches the damaged parts of this host's log and chapters from other hosts, at its start.
 
 use std::net::SocketAddr;
 

@@ -1,6 +1,6 @@
-//! Signs temporary certificates while no host leads. Normally the leader signs, but hosts with
-//! expired certificates cannot elect one. So a host with the authority's key signs for itself at
-//! any time, since that key proves more than a certificate, and for a member within the grace
+//! Signs temporary certificates while there is no leader. Normally the leader signs, but hosts with
+//! expired certificates cannot elect one. So a host with the CA's key signs for itself at any time,
+//! since that key proves more than a certificate. It also signs for another member within the grace
 //! period.
 //!
 //! A temporary certificate is due for renewal at once, so the next leader replaces it.
@@ -19,8 +19,8 @@ use super::authority::{self, KeyFile};
 use super::enrolment::EnrolmentService;
 use crate::runtime::handle::HostHandle;
 
-/// A temporary certificate is valid as far back as ahead, since a wrong clock may be why it is
-/// needed.
+/// How far a temporary certificate is backdated, which is as far as it is valid ahead. A wrong
+/// clock may be why it is needed.
 const DATED_BACK: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 pub(crate) struct TemporarySigner {
@@ -29,13 +29,13 @@ pub(crate) struct TemporarySigner {
 }
 
 impl TemporarySigner {
-    /// Whether no host leads, and this host has the key of an authority that it trusts.
+    /// Whether there is no leader, and this host has the key of a CA that it trusts.
     pub(crate) fn may_sign(&self) -> bool {
         let is_trusted = |hash| self.host.state.certificates.borrow().trusted.contains(&hash);
         self.host.leader().is_none() && self.ca_key.hash().is_some_and(is_trusted)
     }
 
-    /// A member's certificate and the trusted authorities, in PEM.
+    /// Signs a temporary certificate for a member. Returns it with the trusted CAs, in PEM.
     pub(crate) fn sign(&self, member: HostId, public_key: &[u8]) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
         let subject = self.subject(member)?;
         let ca_pem = self.host.certificate.tls()?.ca_pem;
@@ -49,7 +49,8 @@ impl TemporarySigner {
         Ok((certificate.into_bytes(), ca_pem))
     }
 
-    /// What the log says of a member, or the configuration of a founder that never ran.
+    /// Builds a certificate's subject from the log, or from the configuration for a founding host
+    /// that has never run.
     fn subject(&self, host: HostId) -> anyhow::Result<Subject> {
         let cluster = self.host.identity.cluster;
         let known = &self.host.addresses;
@@ -59,14 +60,15 @@ impl TemporarySigner {
             return Ok(Subject { cluster, host, name, addresses });
         };
         ensure!(row.state != HostState::Removed, "the host does not belong to the cluster any more");
-        // A joiner's address counts only if it was proven, and is then among those of its row.
+        // A joining host's address counts only if the host has connected from it. It is then among
+        // the addresses in its row.
         let founder = if row.token.is_none() { known.of(host, row.peer) } else { None };
         let addresses = row.addresses.iter().copied().chain(founder.map(|address| address.ip())).collect();
         Ok(Subject { cluster, host, name: row.name.visible(), addresses })
     }
 }
 
-/// The join handler, extended by temporary certificates for members that lack the authority's key.
+/// The join handler, extended by temporary certificates for members that lack the CA's key.
 pub(crate) struct EnrolmentHandler {
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) temporary_signer: TemporarySigner,

@@ -14,7 +14,8 @@ use crate::runtime::handle::HostHandle;
 
 /// The shortest time over which the use of the processors is measured.
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);
-/// The engine service answers after 1.5 s with what it has, if it gets a processor at all.
+/// The timeout for the list of processes. The engine service answers after 1.5 s with what it has,
+/// provided that it gets any CPU time.
 const PROCESSES_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {

@@ -1,4 +1,4 @@
-//! The processors and the memory of this machine, from three small files of /proc.
+//! Reads this machine's CPU and memory use from three small files in /proc.
 
 use api_types::compute::HostLoad;
 use plumbing::proc;

@@ -1,4 +1,4 @@
-//! Turns the counters of a server into the values of a minute.
+//! Converts a server's counters into per-minute values.
 
 use std::time::Duration;
 
@@ -6,9 +6,10 @@ use engine_protocol::Counters;
 
 use super::ring::{Point, Values};
 
-/// Over a shorter time, the delay of a reading would distort a rate.
+/// The shortest span over which a rate is computed. Over a shorter one, the delay of a reading
+/// would distort the rate.
 const SHORTEST_SPAN: Duration = Duration::from_secs(2);
-/// A rate over a longer time says too little about one minute.
+/// The longest span over which a rate is computed. A longer one says too little about one minute.
 const LONGEST_SPAN: Duration = Duration::from_secs(180);
 
 /// The counters of a server at one time.
@@ -24,7 +25,8 @@ pub(super) struct Reading {
 pub(super) struct Rates(Option<Reading>);
 
 impl Rates {
-    /// The values since that reading. The first reading of a new minute ends the minute before.
+    /// Adds a reading, and returns the values since the minute's first reading. The first reading
+    /// of a new minute completes the previous minute.
     pub(super) fn advance(&mut self, reading: Reading) -> Point {
         let span = |first: &Reading| reading.monotonic.saturating_sub(first.monotonic);
         let first = self.0.filter(|first| span(first) <= LONGEST_SPAN && !has_restarted(first, &reading));
@@ -52,7 +54,8 @@ impl Rates {
     }
 }
 
-/// Processor time only grows within a run, and is `None` between runs.
+/// Whether the server has restarted between two readings. Its CPU time only grows within a run, and
+/// is `None` between runs.
 fn has_restarted(first: &Reading, later: &Reading) -> bool {
     match (first.counters.cpu_micros, later.counters.cpu_micros) {
         (Some(first), Some(later)) => later < first,

@@ -1,4 +1,4 @@
-//! Hands this host's histories and its load to the API and to other hosts.
+//! Serves this host's histories of metrics and its load to the API and to other hosts.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -30,7 +30,7 @@ use crate::runtime::locks::lock;
 
 /// Marks another host's request on the bulk connection as one for this module.
 const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
-/// How long a history or a load is waited for.
+/// How long to wait for another host's history or load.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the list of hosts waits for a load that needs no sample.
 const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -59,7 +59,8 @@ pub(crate) struct MetricsReports {
     latest: Mutex<(Duration, Arc<LatestMetrics>)>,
     /// The last load of each member that was asked, this host too.
     loads: Mutex<BTreeMap<HostId, (Now, HostLoad)>>,
-    /// The days that the log lacks: of this host, and of those whose copies it keeps.
+    /// The days of usage that are not in the log yet, for this host and for the hosts of which it
+    /// keeps copies.
     usage: Mutex<Vec<(HostId, OpenDays)>>,
 }
 
@@ -89,7 +90,7 @@ impl MetricsReports {
         lock(&self.store)
     }
 
-    /// Works with the files on a thread that may block.
+    /// Runs file operations on the store in a blocking thread.
     pub(super) async fn with_store<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Store) -> T + Send + 'static,
@@ -149,7 +150,7 @@ impl MetricsReports {
         });
         match (load, last) {
             (None, last) => last.unwrap_or_default(),
-            // The host has answered, and its engine service has not.
+            // The host has answered, but its engine service has not.
             (Some(load), Some(last)) if load.processes.is_empty() && !last.processes.is_empty() => {
                 HostLoad { processes: last.processes, stale_since: last.stale_since, ..load }
             }

@@ -24,11 +24,11 @@ const UNKNOWN: u64 = u64::MAX;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Values {
-    /// In ten-thousandths of one processor.
+    /// CPU use, in ten-thousandths of one processor.
     pub(super) cpu: Option<u64>,
     pub(super) memory_bytes: Option<u64>,
     pub(super) disk_bytes: Option<u64>,
-    /// In bits a second.
+    /// Received traffic, in bits per second.
     pub(super) received: Option<u64>,
     pub(super) sent: Option<u64>,
     pub(super) phones: Option<u64>,
@@ -42,7 +42,7 @@ pub(super) struct Point {
     pub(super) values: Values,
 }
 
-/// What one host hands to another of a history.
+/// The part of a history that one host sends to another.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct History {
     minutes: Vec<Point>,
@@ -55,7 +55,8 @@ impl History {
     }
 }
 
-/// The minutes and the hours that a ring lacks: the first number of each, and a bit for each step.
+/// The minutes and the hours that a ring lacks. Each of the two has the number of its first step,
+/// and a bitmap with one bit per step.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Gaps([(u32, Vec<u32>); 2]);
 
@@ -73,12 +74,13 @@ impl Values {
         self.to_array().get(index).copied().flatten()
     }
 
-    /// These values, and those of `other` where they are unknown.
+    /// Fills the unknown values from `other`.
     fn or(self, other: Self) -> Self {
         Self::from_fn(|index| self.get(index).or(other.get(index)))
     }
 
-    /// The mean of what is known of some minutes. Calls come and go, so their peak is kept.
+    /// Averages the known values of some minutes. For the number of calls, the peak is kept
+    /// instead.
     fn of_hour(minutes: &[Self]) -> Self {
         let means = Self::from_fn(|index| {
             let known = || minutes.iter().filter_map(move |minute| minute.get(index)).map(u128::from);
@@ -111,7 +113,7 @@ impl Point {
         slot
     }
 
-    /// `None` unless the slot is whole, and of the step with this number.
+    /// Decodes a slot; `None` if it is damaged, or belongs to another step than `number`.
     fn decode(slot: &[u8], number: u32) -> Option<Self> {
         let (checked, sum) = slot.split_last_chunk()?;
         let (values, stored_number) = checked.split_last_chunk()?;
@@ -129,7 +131,7 @@ fn checksum(bytes: &[u8]) -> [u8; 4] {
     crc.sum().to_le_bytes()
 }
 
-/// The number of the step in which a time lies.
+/// The number of the minute or hour that contains a time.
 pub(super) fn number_at(time: Timestamp, step: HistoryStep) -> u32 {
     (time.nanos() / 1_000_000_000 / u64::from(step.seconds())).try_into().unwrap_or(u32::MAX)
 }
@@ -155,7 +157,7 @@ pub(super) fn read_for(minute: u32) -> Range<usize> {
     start..start + MINUTES_OF_AN_HOUR as usize * SLOT_BYTES
 }
 
-/// The bytes that it writes: the slots of the minute and of its hour.
+/// The bytes that [`Ring::record`] writes: the slots of the minute and of its hour.
 pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
     [slot(HistoryStep::Minute, minute), slot(HistoryStep::Hour, minute / MINUTES_OF_AN_HOUR)]
 }
@@ -178,7 +180,8 @@ impl Ring {
         }
     }
 
-    /// Adds a sample to its minute, where it replaces what an earlier one knew, and to its hour.
+    /// Adds a sample to its minute and to its hour. Within the minute it replaces the values of an
+    /// earlier sample.
     pub(super) fn record(&mut self, Point { number, values }: Point) {
         let earlier = self.get(HistoryStep::Minute, number).map(|point| point.values);
         self.put(HistoryStep::Minute, Point { number, values: values.or(earlier.unwrap_or_default()) });
@@ -191,7 +194,7 @@ impl Ring {
         self.put(HistoryStep::Hour, Point { number: hour, values });
     }
 
-    /// The last day or the last 90 days, the oldest first.
+    /// The points of the last day or of the last 90 days, the oldest first.
     pub(super) fn points(&self, step: HistoryStep, now: Timestamp) -> Vec<Point> {
         window(now, step).filter_map(|number| self.get(step, number)).collect()
     }
@@ -220,7 +223,7 @@ impl Ring {
         (History { minutes, hours }, has_changed)
     }
 
-    /// Fills the gaps from another host's history. To merge it a second time changes nothing.
+    /// Fills the gaps from another host's history. Merging it a second time changes nothing.
     pub(super) fn merge(&mut self, other: &History, now: Timestamp) {
         for (step, points) in [(HistoryStep::Minute, &other.minutes), (HistoryStep::Hour, &other.hours)] {
             for point in points.iter().filter(|point| window(now, step).contains(&point.number)) {

@@ -28,10 +28,11 @@ const SECOND_SAMPLE_AFTER: Duration = Duration::from_secs(3);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Sampled {
-    /// Since when the log has the server's state.
+    /// Since when the server has had its current state in the log.
     since: Timestamp,
     rates: Rates,
-    /// The samples that are still to follow its change of state, and when the next one is due.
+    /// How many extra samples are still due after the server's change of state, and when the next
+    /// one is due.
     early: (u8, Duration),
 }
 
@@ -92,7 +93,8 @@ impl SamplerTask {
         self.latest.servers.retain(|id, _| self.servers.contains_key(id));
     }
 
-    /// Nothing if the engine service does not answer, or is too old to know the request.
+    /// Queries the servers' counters. Returns none if the engine service does not answer, or is too
+    /// old to know the request.
     async fn counters(&self, servers: Vec<ServerId>) -> BTreeMap<ServerId, Counters> {
         if servers.is_empty() {
             return BTreeMap::new();
@@ -113,7 +115,7 @@ impl SamplerTask {
             let Some(server) = self.servers.get_mut(&id) else { continue };
             let counters = counters.get(&id).copied().unwrap_or_default();
             let mut sample = server.rates.advance(Reading { minute, monotonic, counters });
-            // A new minute that comes between the two early samples puts the second one off.
+            // If a new minute begins between the two early samples, the second one is postponed.
             let left = server.early.0.saturating_sub((server.early.1 <= monotonic).into());
             server.early = (left, monotonic + SECOND_SAMPLE_AFTER);
             if let Some(seen) = health.servers.get(&id.to_string()) {
@@ -130,7 +132,7 @@ impl SamplerTask {
         // One file that cannot be written does not keep the others from being written.
         let host = Arc::clone(&self.shared.host);
         let writing = self.shared.with_store(move |store| {
-            // A late sample must not bring back the file of a server that has gone.
+            // A late sample must not recreate the file of a server that has left this host.
             let is_here =
                 |id| host.views().compute.server(id).is_some_and(|server| server.place.host == host.identity.host);
             let samples = samples.into_iter().filter(|(id, _)| is_here(*id));
@@ -157,7 +159,7 @@ impl SamplerTask {
             phones: sum(|figures| figures.phones),
             calls: sum(|figures| figures.calls),
         };
-        // A full disk has an alert of its own, and leaves only a gap here.
+        // Another alert reports a full disk. Here it only leaves a gap in the history.
         if let Some(Err(error)) =
             self.shared.with_store(move |store| store.record(HOST, Point { number, values })).await
         {

@@ -1,6 +1,6 @@
 //! The files of the histories: one ring for each server and one for the host, in the folder
-//! `figures` of the data directory. Samples are not synced, since a power failure may cost the last
-//! ones.
+//! `figures` of the data directory. Samples are not synced, since losing the last ones in a power
+//! failure is acceptable.
 
 use std::fmt::Display;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -16,16 +16,16 @@ use log_format::time::Timestamp;
 use super::ring::{self, History, Point, RING_BYTES, Ring};
 
 const FOLDER: &str = "figures";
-/// The name of the host's own ring. Those of servers have their ids.
+/// The file name of the host's own ring. A server's file is named by its id.
 pub(super) const HOST: &str = "host";
 /// The most files that are listed.
 const MAX_FILES: usize = 65_536;
-/// A merge writes only the pages that it has changed.
+/// The unit in which a merge writes. It writes only the pages that it has changed.
 const PAGE_BYTES: usize = 4_096;
 
 pub(crate) struct Store {
     folder: PathBuf,
-    /// The buffer for samples, of which each uses a few slots.
+    /// A reusable buffer for recording samples. Each sample uses only a few of its slots.
     scratch: Ring,
 }
 
@@ -44,7 +44,7 @@ impl Store {
         entries.filter_map(|entry| ServerId::parse(entry.file_name().to_str()?)).collect()
     }
 
-    /// A ring. What cannot be read of it is a gap.
+    /// Reads a ring. Unreadable parts become gaps.
     pub(crate) fn read(&self, owner: impl Display) -> Ring {
         let mut bytes = Vec::with_capacity(RING_BYTES);
         if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(owner)) {

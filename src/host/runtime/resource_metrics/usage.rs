@@ -1,8 +1,9 @@
 //! The background task `usage`: adds up what this host's servers use, and records each day in the
 //! log once it is over.
 //!
-//! Until then the day is in a file, and in the files of two other hosts, which fetch it as often as
-//! it is read. If this host is gone when the day ends, one of them records it.
+//! Until then the day's usage is kept in a local file. Two other hosts keep copies, which they
+//! fetch as often as the counters are read. If this host is gone when the day ends, one of them
+//! records the day.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,13 +37,13 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 /// A host without a leader for this long reads no counters, since its servers may have been taken
 /// over. If they are still its own afterwards, their counters cover that time.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(5);
-/// How long after a day's end another host records it for one that does not answer.
+/// How long after a day's end another host records the usage of a host that does not answer.
 const STAND_IN_AFTER: Duration = Duration::from_secs(10 * 60);
-/// How many other hosts keep a copy of a host's open days.
+/// How many other hosts keep a copy of a host's open days (those not yet in the log).
 const COPIES: usize = 2;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What the file holds.
+/// The contents of the usage file.
 #[derive(Default, Serialize, Deserialize)]
 struct Saved {
     meter: Meter,
@@ -77,7 +78,7 @@ impl BackgroundTask for UsageTask {
             self.read().await;
             if is_due(self.saved_at, save_interval) {
                 self.saved_at = Some(now);
-                self.problem = self.keep().await.err();
+                self.problem = self.save_and_record().await.err();
             }
             self.shared.publish_usage(self.open_days());
         }
@@ -186,9 +187,9 @@ impl UsageTask {
         }
     }
 
-    /// Fetches the copies, saves the file, and then records finished days. In this order, a day
-    /// that the log has cannot come back from an older file.
-    async fn keep(&mut self) -> Result<(), String> {
+    /// Fetches the copies, saves the file, and then records finished days. This order ensures that
+    /// an older file cannot bring back a day that the log already has.
+    async fn save_and_record(&mut self) -> Result<(), String> {
         self.fetch_copies().await;
         if self.meter.open.is_empty() && self.copies.is_empty() {
             return Ok(());
@@ -200,14 +201,15 @@ impl UsageTask {
             spawn_blocking(move || data.replace(FILE, &text)).await.map_err(|error| error.to_string())?;
         for report in self.due_reports() {
             let command = CommandBody::compute(ComputeCommand::Report(Report::Usage(report)));
-            // Without a leader the day waits, and other alerts say why.
+            // Ignore a failure: without a leader the day is recorded later, and other alerts report
+            // the cause.
             drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
         }
         written.map_err(|error| format!("save the usage of today: {:#}", anyhow::Error::from(error)))
     }
 
-    /// Asks the hosts with servers that follow this one in the order of ids. Hosts that do not answer
-    /// are passed over, and their last copies stay.
+    /// Fetches the open days of the next hosts with servers, in the order of ids. Hosts that do not
+    /// answer are skipped, and their last copies are kept.
     async fn fetch_copies(&mut self) {
         let host = Arc::clone(&self.shared.host);
         let this = host.identity.host;
@@ -252,7 +254,8 @@ impl UsageTask {
     }
 }
 
-/// The servers of a host, and those of which it has backups or snapshots.
+/// Builds the readings for a host's servers, and for the servers of which it has backups or
+/// snapshots.
 fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Counters>) -> Vec<Reading> {
     let nothing = |subject| Reading {
         subject,

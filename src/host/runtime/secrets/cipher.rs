@@ -5,7 +5,7 @@ use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundK
 
 pub(super) const KEY_BYTES: usize = 32;
 
-/// A key. It has no `Debug`, so no trace can show it.
+/// An encryption key. It has no `Debug`, so no trace can show it.
 #[derive(Clone, Copy)]
 pub(super) struct Key(pub(super) [u8; KEY_BYTES]);
 
@@ -22,7 +22,7 @@ impl Key {
         Ok([nonce.as_slice(), &text].concat())
     }
 
-    /// `None`: another key, another context, or changed bytes.
+    /// Decrypts the bytes; `None` if the key or the context differs, or the bytes were changed.
     pub(super) fn decrypt(&self, bytes: &[u8], context: &[u8]) -> Option<Vec<u8>> {
         let (nonce, text) = bytes.split_first_chunk::<NONCE_LEN>()?;
         let nonce = Nonce::assume_unique_for_key(*nonce);

@@ -9,9 +9,9 @@ const KEEP: &[u8] = b"keep-secret-key:";
 const SEND: &[u8] = b"send-secret-key:";
 
 pub(super) enum Request {
-    /// Store this new key. The empty answer comes when it is durable.
+    /// Asks the host to store this new key. The empty answer comes once the key is durable.
     Keep(SecretId, Key),
-    /// The answer is this key; empty if the host does not have it.
+    /// Asks the host for this key. The answer is empty if the host does not have it.
     Send(SecretId),
 }
 
@@ -23,7 +23,7 @@ impl Request {
         }
     }
 
-    /// `None`: it is another request.
+    /// Decodes a request; `None` if the bytes are not a request about keys.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         if let Some(id) = bytes.strip_prefix(SEND) {
             return Some(Self::Send(SecretId::new(id.try_into().ok()?)));

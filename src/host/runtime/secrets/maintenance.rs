@@ -20,7 +20,8 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 /// How soon a failed check is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
-/// How long a key waits for its event: far longer than a command waits for a leader.
+/// How long a new key is kept until an event uses it. That is far longer than a command waits for a
+/// leader.
 const PENDING_FOR: Duration = Duration::from_secs(600);
 
 pub(crate) struct SecretKeyTask {
@@ -32,7 +33,6 @@ pub(crate) struct SecretKeyTask {
     waiting: Waiting,
     /// When the next check is due, by the monotonic clock.
     next: Duration,
-    /// What the last check could not do.
     problem: Option<String>,
 }
 
@@ -69,7 +69,7 @@ impl SecretKeyTask {
         }
     }
 
-    /// Returns the time until the next check.
+    /// Brings the key files in line with the keys in use. Returns the time until the next check.
     async fn check(&mut self) -> anyhow::Result<Duration> {
         if !self.vault.is_key_holder() {
             return Ok(RETRY_INTERVAL);
@@ -83,8 +83,9 @@ impl SecretKeyTask {
             return Ok(CHECK_INTERVAL);
         }
         // A failure here must not hold up erasure.
-        let missing = self.complete(missing).await;
-        // To a host that is behind, a new key looks unused and an erased one looks missing.
+        let missing = self.fetch_missing(missing).await;
+        // Catch up with the log first: to a host that is behind, a new key looks unused and an
+        // erased one looks missing.
         if self.vault.host.confirm().await.is_none() {
             return missing.map(|_| RETRY_INTERVAL);
         }
@@ -104,7 +105,7 @@ impl SecretKeyTask {
     }
 
     /// Fetches keys, and returns those that are still missing.
-    async fn complete(&self, mut missing: BTreeSet<SecretId>) -> anyhow::Result<BTreeSet<SecretId>> {
+    async fn fetch_missing(&self, mut missing: BTreeSet<SecretId>) -> anyhow::Result<BTreeSet<SecretId>> {
         for (id, key) in self.vault.fetch(&missing).await {
             self.vault.on_disk(move |store| store.put(id, key, Stage::Committed)).await?;
             missing.remove(&id);
@@ -128,16 +129,17 @@ impl SecretKeyTask {
 
 /// How the files differ from the keys in use.
 struct KeyDiff {
-    /// In use, and not readable here.
+    /// The keys that are in use, but not readable on this host.
     missing: BTreeSet<SecretId>,
-    /// Seen in use before, but not now.
+    /// The keys that were in use earlier, but are not now.
     retired: BTreeSet<SecretId>,
-    /// Never seen in use.
+    /// The keys that this host has never seen in use.
     pending: BTreeSet<SecretId>,
 }
 
 impl KeyDiff {
-    /// Marks the pending keys that came into use, and compares.
+    /// Commits the pending keys that have come into use, and compares the files with the keys in
+    /// use.
     fn take(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
         let pending = store.list(Stage::Pending)?;
         pending.intersection(used).try_for_each(|id| store.commit(*id))?;
@@ -155,7 +157,7 @@ impl KeyDiff {
 struct Waiting(BTreeMap<SecretId, Duration>);
 
 impl Waiting {
-    /// The pending keys whose event will not come any more.
+    /// Returns the pending keys that have waited so long that their event will not come any more.
     fn overdue(&mut self, pending: &BTreeSet<SecretId>, now: Duration) -> BTreeSet<SecretId> {
         self.0.retain(|id, _| pending.contains(id));
         pending.iter().copied().filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now).collect()

@@ -41,7 +41,8 @@ impl Stage {
     }
 }
 
-/// The files. Nothing is cached, so a file that an administrator puts back works at once.
+/// The key files on this host. Nothing is cached, so a file that an administrator restores works at
+/// once.
 pub(super) struct KeyStore {
     folder: PathBuf,
     wrapping_key: PathBuf,
@@ -52,7 +53,7 @@ impl KeyStore {
         Self { folder: config.data.join(SECRET_KEYS), wrapping_key: wrapping_key(config) }
     }
 
-    /// `None`: the key is missing or damaged, or the wrapping key is.
+    /// Reads a key; `None` if the key or the wrapping key is missing or damaged.
     pub(super) fn get(&self, id: SecretId) -> Option<Key> {
         let wrapping = Key(fs::read(&self.wrapping_key).ok()?.try_into().ok()?);
         [Stage::Committed, Stage::Pending].into_iter().find_map(|stage| {
@@ -100,7 +101,8 @@ impl KeyStore {
         self.folder.join(format!("{id}{}", stage.suffix()))
     }
 
-    /// The wrapping key, which is made when it is first needed.
+    /// Loads the wrapping key, which encrypts the other keys. It is generated when it is first
+    /// needed.
     fn wrapping(&mut self) -> anyhow::Result<Key> {
         let path = &self.wrapping_key;
         let shown = self.wrapping_key.display();

@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum number of callers that talk to other hosts at once. A host serves few bulk
 /// connections.
 const MAX_PERMITS: usize = 2;
-/// Attempts to hand a new key to a host, which may be busy.
+/// How many times a new key is sent to a host, which may be busy.
 const ATTEMPTS: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
@@ -133,7 +133,7 @@ impl Vault {
         self.key_holders().contains(&self.host.identity.host)
     }
 
-    /// Works with the files on a thread that may block.
+    /// Runs file operations on the key store in a blocking thread.
     pub(super) async fn on_disk<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut KeyStore) -> anyhow::Result<T> + Send + 'static,
@@ -226,7 +226,7 @@ impl Vault {
         self.host.connect(host, address).await
     }
 
-    /// The hosts that may have keys. The first voters count before the log names them.
+    /// The hosts that may have keys. The founding voters count even before they are in the log.
     fn key_holders(&self) -> BTreeSet<HostId> {
         let mut key_holders = self.voters();
         for row in self.host.views().hosts.rows() {

@@ -15,11 +15,9 @@ const SIP: u16 = 5060;
 
 /// The sources from which the systems to test are chosen.
 pub(super) struct Known<'a> {
-    /// The start-up configuration.
     pub(super) config: &'a SelfTestConfig,
-    /// This host's own addresses.
     pub(super) own_addresses: Vec<IpAddr>,
-    /// Networks that it reaches without a gateway.
+    /// The networks that this host reaches without a gateway.
     pub(super) connected: BTreeSet<IpNet>,
     /// Systems that this host's sensors have seen.
     pub(super) seen: Vec<SocketAddr>,
@@ -33,7 +31,8 @@ pub(super) struct Known<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Candidate {
     pub(super) system: SocketAddr,
-    /// Whether it must answer: an address of the host itself may have no telephone system.
+    /// Whether the system is expected to answer. An address of the host itself may have no
+    /// telephone system.
     pub(super) is_expected: bool,
 }
 
@@ -49,15 +48,15 @@ impl Known<'_> {
         let on_host =
             self.own_addresses.iter().flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
         let on_host = on_host.map(|system| Candidate { system, is_expected: self.passed.contains(&system) });
-        // Configured systems stay: the tester reports what is wrong with them.
+        // Configured systems are not filtered, so that the tester reports what is wrong with them.
         let others = others.chain(on_host).filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
         let mut known = BTreeSet::new();
         named.chain(others).filter(|candidate| known.insert(candidate.system)).take(MAX_REPORTED).collect()
     }
 
-    /// Whether a seen system may be tested. Sensors also see systems of others, such as carriers,
-    /// which must not get requests. Without configured networks, guests are systems next to the
-    /// host.
+    /// Whether a system that the sensors have seen may be tested. They also see third parties'
+    /// systems, such as carriers, which must not get requests. If no networks are configured, the
+    /// systems on directly connected networks count as guests.
     fn belongs_here(&self, address: IpAddr) -> bool {
         let named = &self.config.networks;
         let networks = if named.is_empty() { &self.connected } else { named };

@@ -20,7 +20,7 @@ use node::wire::{Question, SystemAnswer};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// Requests for each system and round: one may be lost.
+/// How many requests each system gets per round, since one may be lost.
 const SENDS: u32 = 3;
 /// How long to wait for answers after each request.
 const TIMEOUT: Duration = Duration::from_millis(500);
@@ -28,18 +28,18 @@ const TIMEOUT: Duration = Duration::from_millis(500);
 const KEPT_FOR: Duration = Duration::from_secs(30);
 /// The burst of each host's rate limit, which is enough for the largest test.
 const MOST_AT_ONCE: u32 = 1_024;
-/// The requests by which the rate limit refills each second.
+/// How many requests are added to a host's allowance each second.
 const MORE_EACH_SECOND: u32 = 8;
-/// Bytes of an answer to read.
+/// The most bytes that are read of an answer.
 const MAX_ANSWER: usize = 4_096;
 /// Prefix of every Call-ID.
 const CALL_ID: &str = "palisade-selftest-";
 
-/// Sends requests for other hosts; one entry for each host.
+/// Sends OPTIONS requests on behalf of other hosts. It has one entry for each host.
 #[derive(Default)]
 pub(in crate::runtime) struct OptionsSender(Mutex<BTreeMap<HostId, Client>>);
 
-/// A host that tests itself.
+/// The state that is kept for another host that tests itself.
 #[derive(Default)]
 struct Client {
     allowance: Allowance,
@@ -78,7 +78,8 @@ impl OptionsSender {
         Ok(heard)
     }
 
-    /// The sockets of this test. They close after a while, or with the host's next test.
+    /// Returns the sockets of this test. They are closed after `KEPT_FOR`, or when the host starts
+    /// its next test.
     async fn sockets(self: &Arc<Self>, from: HostId, question: &Question) -> Result<Arc<Sockets>, String> {
         let now = Instant::now();
         {
@@ -130,8 +131,8 @@ impl Sockets {
         }
     }
 
-    /// The source address towards a system; sends nothing. A system of this machine is refused: its
-    /// requests would use the loopback device.
+    /// Finds the source address for reaching a system, without sending anything. A system on this
+    /// machine is refused, since requests to it would use the loopback device.
     fn source_towards(&self, system: SocketAddr) -> Result<SocketAddr, String> {
         let towards = || -> std::io::Result<IpAddr> {
             let any: IpAddr =
@@ -174,7 +175,7 @@ impl Sockets {
         answered
     }
 
-    /// The number of the next answering system.
+    /// Waits for the next answer, and returns the number of the system that sent it.
     async fn answer(&self, round: u32, until: Instant) -> Option<u32> {
         let mut one = [0; MAX_ANSWER];
         let mut other = [0; MAX_ANSWER];
@@ -198,7 +199,8 @@ impl Sockets {
     }
 }
 
-/// The length of the next datagram. ICMP errors of earlier ones are skipped.
+/// Receives the next datagram, and returns its length. ICMP errors caused by earlier requests are
+/// skipped.
 async fn receive(socket: Option<&UdpSocket>, bytes: &mut [u8]) -> usize {
     let Some(socket) = socket else { return std::future::pending().await };
     loop {
@@ -276,7 +278,7 @@ pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(),
     Ok(())
 }
 
-/// The remaining requests of a host.
+/// How many more requests a host may have sent under its rate limit.
 #[derive(Debug, Default)]
 struct Allowance {
     used: u32,

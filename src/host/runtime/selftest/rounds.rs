@@ -19,8 +19,8 @@ pub(super) trait TestActions {
     /// Makes the tester send requests to these systems.
     async fn ask(&mut self, round: u32, systems: &[(u32, SocketAddr)]) -> anyhow::Result<Vec<SystemAnswer>>;
 
-    /// The source addresses of the first round's requests as they passed this host, by system; none
-    /// if they did not pass.
+    /// Returns for each system the source addresses with which the first round's requests passed
+    /// this host. There are none if the requests did not pass it.
     async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>>;
 
     /// Drops a source in the kernel; an error says why not.
@@ -59,7 +59,7 @@ pub(super) async fn test(
         None if !left.is_empty() => actions.ask(2, &left).await,
         None | Some(_) => Ok(Vec::new()),
     };
-    // The drops are ended before anything can fail, since this host needs to reach the tester.
+    // End the drops before anything can fail, since this host needs to reach the tester.
     let lifted = lift_all(actions, &sources).await;
     if let Some(reason) = refusal {
         for (number, _) in &left {

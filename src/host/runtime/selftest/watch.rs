@@ -1,5 +1,6 @@
-//! Captures the requests of a test on this host's devices. A system whose packets do not pass here
-//! is protected by another host, and behind NAT the tester has another address than it knows.
+//! Captures the requests of a test on this host's devices. The capture shows two things: a system
+//! whose packets do not pass here is protected by another host, and behind NAT the tester's address
+//! differs from the one that it knows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -23,7 +24,7 @@ const MAX_DEVICES: usize = 32;
 const MAX_SOURCES: usize = 4;
 /// The maximum number of systems in one test.
 const MAX_SYSTEMS: usize = node::wire::MAX_REPORTED;
-/// Length of the header that Linux's `any` device gives, by version.
+/// The lengths of the "cooked" capture header of Linux's `any` device, in versions 1 and 2.
 const COOKED: [usize; 2] = [16, 20];
 
 type Seen = BTreeMap<u32, BTreeSet<SocketAddr>>;
@@ -38,7 +39,7 @@ struct Wanted {
 /// Captures requests until it is dropped, with a worker for each device.
 pub(super) struct Watch {
     seen: Arc<Mutex<Seen>>,
-    /// A worker ends with its channel.
+    /// The channels to the workers. A worker ends when its channel is dropped.
     workers: Vec<Sender>,
 }
 
@@ -132,7 +133,7 @@ fn question_in(frame: &Frame<'_>, token: &[u8; 16]) -> Option<(u32, SocketAddr)>
         LaxNetSlice::Arp(_) => return None,
     };
     let Some(TransportSlice::Udp(udp)) = packet.transport else { return None };
-    // Answers have the same Call-ID.
+    // Check the method too, since answers have the same Call-ID.
     udp.payload().starts_with(b"OPTIONS ").then_some((number, SocketAddr::new(address, udp.source_port())))
 }
 

@@ -1,5 +1,5 @@
-//! Keeps a sensor on each bridge with a tunnel on which this host has a server. Only there are both
-//! directions of a call seen, with the server's own address.
+//! Runs a sensor on each bridge with a tunnel on which this host has a server. Only that bridge
+//! shows both directions of a call with the server's own address.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -23,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) struct BridgeSensor {
     pub(super) bridge: String,
     pub(super) number: usize,
-    /// Set when the host no longer has a server there.
+    /// Set when the host no longer has a server on the bridge.
     pub(super) is_over: Arc<AtomicBool>,
 }
 

@@ -22,9 +22,11 @@ use crate::runtime::locks::lock;
 
 /// The folder in the data directory.
 const FOLDER: &str = "calls";
-/// The most addresses with waiting messages, and the bytes that wait: for one, and for all.
+/// The most addresses with queued messages.
 const MAX_ADDRESSES: usize = 16_384;
+/// The most queued bytes for one address.
 const MAX_BYTES_OF_ONE: usize = 16 << 20;
+/// The most queued bytes for all addresses together.
 const MAX_BYTES: usize = 128 << 20;
 
 /// Where and for how long the calls of a system are kept.
@@ -37,7 +39,7 @@ pub(crate) struct RecordingSettings {
 }
 
 impl RecordingSettings {
-    /// `None` for a server that the log does not have.
+    /// Looks up a system's settings; `None` for a server that the log does not have.
     pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
         let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
         let profile = &views.compute.server(id)?.profile;
@@ -45,8 +47,8 @@ impl RecordingSettings {
         Some(Self { addresses, ..Self::of_owner(views, system, &profile.customer)? })
     }
 
-    /// The settings for the calls that a customer has of a system, which may belong to another
-    /// customer now. They have no addresses.
+    /// The settings for a customer's stored calls of a system, which may now belong to another
+    /// customer. These settings have no addresses.
     pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, customer: &str) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
@@ -74,12 +76,12 @@ pub(crate) struct Waiting {
     skipped: u64,
 }
 
-/// What is in memory of one system.
+/// The in-memory state of recording one system's calls.
 pub(crate) struct Recording {
     settings: RecordingSettings,
     pub(crate) ledger: Ledger,
     pub(crate) trend: Trend,
-    /// The revision of its stored calls that the trend has counted.
+    /// The revision of the system's stored calls that the trend has counted.
     counted_revision: u64,
     toll_fraud: TollFraudDetector,
     skipped: u64,
@@ -101,7 +103,7 @@ pub(crate) struct Step {
     /// The servers that have left this host without taking their calls along.
     pub(crate) cut: BTreeSet<RecordedSystem>,
     pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
-    /// Phones that may have registered unseen, such as at a former host.
+    /// Phones whose registration this host may not have seen, such as at the server's former host.
     pub(crate) phones: Vec<(RecordedSystem, Vec<sensors::service::Phone>)>,
     pub(crate) audio: Vec<ServerAudio>,
 }
@@ -119,7 +121,7 @@ impl CallRecords {
         *self.store() = Some(Store::open(data.join(FOLDER)));
     }
 
-    /// Records the open calls as they stand.
+    /// Records the open calls in their current state.
     pub(super) fn stop(&self) {
         let now = self.recordings().now;
         if let Err(error) = self.step(Step { now, ..Step::default() }) {
@@ -231,8 +233,8 @@ fn entry(waiting: &mut BTreeMap<IpAddr, Waiting>, address: IpAddr) -> Option<&mu
 }
 
 impl Recordings {
-    /// The systems whose stored calls have changed by other means than their own recording, such as
-    /// a handover from a former host.
+    /// The systems whose stored calls were changed by something other than their own recording,
+    /// such as a handover from a former host.
     fn behind(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
         let is_behind = |recording: &Recording| recording.counted_revision != store.revision(&recording.settings.folder);
         let behind = self.systems.iter().filter(|(_, recording)| recording.settings.keeps_calls() && is_behind(recording));

@@ -1,5 +1,5 @@
-//! Collects the sensors' hints about traffic that this host does not protect, and words the
-//! warnings.
+//! Collects the sensors' hints about traffic that this host does not protect, and builds the
+//! warnings from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -14,17 +14,19 @@ use sensors::{BlockChange, Coverage, Policy};
 const MAX_COVERAGE_HINTS: usize = 2_048;
 /// Maximum number of systems that a warning names.
 const MAX_NAMED: usize = 5;
-/// How long TLS data counts. Phones register at least once an hour.
+/// How long a hint about TLS traffic stays valid. Phones register at least once an hour.
 const ENCRYPTED_LASTS: Duration = Duration::from_secs(3_600);
-/// How long a report or a response on an unwatched port counts. A report outlasts TLS data, since
-/// keep-alives between two registrations are not reported.
+/// How long a hint about a HEP report, or about a response on an unwatched port, stays valid. It
+/// must outlast a hint about TLS traffic, since keep-alives between two registrations are not
+/// reported.
 const LASTS: Duration = Duration::from_secs(2 * 3_600);
-/// How long the report of a TLS message may take to be known here, through another host's ping too.
+/// How long the HEP report of a TLS message may take to become known here, even if it comes through
+/// another host's ping.
 const REPORT_TAKES: Duration = Duration::from_secs(10);
 /// How long after its start a host waits for the first report before it warns.
 const FIRST_REPORT_TAKES: Duration = Duration::from_secs(300);
 
-/// When a hint came first and last.
+/// When a hint was first and last seen.
 #[derive(Clone, Copy)]
 struct Held {
     first: Timestamp,
@@ -35,9 +37,9 @@ struct Held {
 #[derive(Default)]
 pub(crate) struct CoverageHints {
     held: BTreeMap<Coverage, Held>,
-    /// The addresses of servers that report to this host, and when that was last known.
+    /// The addresses of servers that send HEP reports to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
-    /// Why the kernel has refused its filter, for each running sensor that has none.
+    /// For each running sensor without a capture filter, why the kernel has refused the filter.
     unfiltered: BTreeMap<usize, String>,
     reports: u64,
     last_report: Option<Timestamp>,
@@ -91,7 +93,7 @@ impl CoverageHints {
         }
     }
 
-    /// The reports that arrived at this address.
+    /// The status of the HEP reports that arrive at the address `listen`.
     pub(crate) fn reports(&self, listen: SocketAddr, now: Timestamp) -> ReportsStatus {
         let system = |(coverage_hint, _)| if let Coverage::Reported(system) = coverage_hint { Some(system) } else { None };
         let systems = self.recent(now).filter_map(system).take(ReportsStatus::MAX_SYSTEMS).collect();
@@ -174,7 +176,7 @@ pub(crate) fn silence_warning(reports: &ReportsStatus, running: Duration, now: T
     is_silent.then(|| no_report(reports.listen, reports.last_at))
 }
 
-/// Says that no report has come after this one, and what to check.
+/// Builds the text which says that no report has come since `last`, and what to check.
 pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> String {
     let since = last.map_or_else(|| "since the host started".to_owned(), |_| "for over 2 hours".to_owned());
     format!(
@@ -199,7 +201,7 @@ const fn is_private(address: IpAddr) -> bool {
     }
 }
 
-/// The first few names; `None` if there are none.
+/// Joins the first few names; `None` if there are none.
 fn named(mut names: Vec<String>) -> Option<String> {
     let more = names.len().saturating_sub(MAX_NAMED);
     names.truncate(MAX_NAMED);

@@ -1,5 +1,5 @@
-//! Decides whether a server is between calls. The count of its dialogs is not enough: it may be
-//! unknown, and a PBX that has died ends none of them.
+//! Decides whether a server is between calls. The count of its SIP dialogs is not enough: the count
+//! may be unknown, and a PBX that has died ends none of its dialogs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,11 +19,11 @@ const STREAM_ENDS_MICROS: u64 = 1_000_000;
 /// A stream that has announced silence is over after this long, since its sender may have died
 /// during the silence.
 const SILENCE_ENDS_MICROS: u64 = 60_000_000;
-/// Even a call with the lowest bit rate sends more than this many bytes within the time of the next
-/// constant.
+/// Even a call with the lowest bit rate sends more than this many bytes within `QUIET_TIME`.
 const QUIET_BYTES: u64 = 600;
 const QUIET_TIME: Duration = Duration::from_millis(400);
-/// This many quiet polls in a row are more than a pause between two words.
+/// How many polls in a row must be quiet. Together they are longer than a pause between two spoken
+/// words.
 const QUIET_POLLS: u32 = 5;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -36,16 +36,17 @@ pub(crate) enum Calls {
     Unknown,
 }
 
-/// What other tasks have last seen of this host's servers.
+/// The latest findings of other background tasks about the audio and the health checks of this
+/// host's servers.
 #[derive(Default)]
 pub(crate) struct Gaps {
-    /// Whether a server sends RTP. It lacks the servers whose streams are not all counted.
+    /// Whether each server sends RTP. Servers whose streams are not all counted have no entry.
     sends_rtp: Mutex<BTreeMap<ServerId, bool>>,
     failing_checks: Mutex<BTreeSet<ServerId>>,
 }
 
 impl Gaps {
-    /// Takes a reading of the kernel's counters, with the addresses of each server.
+    /// Records a reading of the kernel's audio counters, given with the addresses of each server.
     pub(crate) fn note_audio<'a>(&self, readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>) {
         let known = readings.filter_map(|(audio, addresses)| Some((audio.server, sends_rtp(audio, addresses)?)));
         *lock(&self.sends_rtp) = known.collect();
@@ -65,8 +66,8 @@ impl Gaps {
         }
     }
 
-    /// Whether a server that fails its check may be restarted. If it sends audio, the check is
-    /// wrong, or calls have outlived the part that hangs.
+    /// Whether a server that fails its health check may be restarted. It may not if it sends audio:
+    /// then either the check is wrong, or calls still work although a part of the PBX hangs.
     pub(crate) async fn stays_quiet(&self, engines: &Client, server: ServerId) -> bool {
         for _ in 0..QUIET_POLLS {
             if !self.sends_no_audio(engines, server).await {

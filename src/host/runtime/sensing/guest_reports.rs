@@ -14,11 +14,11 @@ use crate::runtime::locks::lock;
 /// The most reports that wait for one sensor, in the host and again in the sensor's process.
 /// Further ones are dropped.
 const MAX_WAITING: usize = 512;
-/// The longest time that a report waits for a capture that never becomes empty. The capture's
-/// buffer holds far less work than that.
+/// The longest time that a report waits if the capture's buffer never becomes empty. Reading a full
+/// buffer takes far less time.
 const MAX_DELAY: Duration = Duration::from_millis(100);
 
-/// A datagram from a server, which may hold anything.
+/// An untrusted HEP datagram from a server.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct GuestReport {
     /// The server's addresses according to the log.
@@ -39,7 +39,7 @@ impl GuestReportQueues {
         }
     }
 
-    /// A new queue for a sensor, which replaces the queue of the sensor's last process.
+    /// Creates a queue for a sensor, which replaces the queue of the sensor's previous process.
     pub(super) fn subscribe(&self, sensor: usize) -> Receiver<GuestReport> {
         let (queue, waiting) = sync_channel(MAX_WAITING);
         lock(&self.0).insert(sensor, queue);

@@ -1,5 +1,5 @@
-//! The MAC addresses of the guests behind this machine's bridges, also of those that another
-//! program runs.
+//! Finds the MAC addresses of the guests behind this machine's bridges, including guests that
+//! another program runs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,8 @@ use std::path::Path;
 
 /// The maximum number of guests that the sensors know.
 const MAX_GUESTS: usize = 4_096;
-/// How Proxmox, libvirt, LXC, Docker and Xen name the ports of their guests.
+/// The prefixes that Proxmox, libvirt, LXC, Docker and Xen give to the bridge ports of their
+/// guests.
 const GUEST_PORTS: [&str; 5] = ["tap", "veth", "vnet", "vif", "fwpr"];
 /// Bytes of an entry of `brforward` (`struct __fdb_entry` in linux/if_bridge.h).
 const ENTRY: usize = 16;

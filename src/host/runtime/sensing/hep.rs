@@ -12,7 +12,8 @@ use socket2::{Domain, SockRef, Socket, Type};
 
 /// How long [`Listener::next`] waits, so that its caller can do other work.
 const WAIT: Duration = Duration::from_millis(50);
-/// The socket's receive buffer, which holds some thousand reports while the engine is busy.
+/// The size of the socket's receive buffer, which queues some thousand reports while the detection
+/// engine is busy.
 const BUFFER: usize = 4 << 20;
 /// Longest UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
@@ -51,8 +52,8 @@ pub(crate) enum Refused {
     },
 }
 
-/// Binds an address that the machine lacks. Reports are optional, so the host starts without them;
-/// they arrive as soon as the address does.
+/// Binds an address that the machine does not have yet. Reports are optional, so the host starts
+/// without them, and receives them as soon as the address appears.
 fn bind_ahead(address: SocketAddr) -> std::io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
     rustix::net::sockopt::set_ip_freebind(&socket, true)?;
@@ -118,7 +119,8 @@ pub(crate) struct LogThrottle {
 }
 
 impl LogThrottle {
-    /// Counts the problem. Returns the number since the last log line if one is due.
+    /// Counts an occurrence of the problem. If a log line is due, returns the number of occurrences
+    /// since the last line.
     pub(crate) fn note(&mut self, now: Duration) -> Option<u64> {
         self.refused += 1;
         if now < self.next {

@@ -1,6 +1,6 @@
-//! Keeps the sensors of this host informed of the phones and trunks that work. The log and the
-//! tracker provide what outlasts a restart and what other hosts have seen. Sensors also get each
-//! other's findings at once.
+//! Keeps this host's sensors informed of the phones and trunks that work. The log and the tracker
+//! of phones provide the knowledge from before a restart and from other hosts. Sensors also get
+//! each other's findings at once.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,10 +13,10 @@ use sensors::Engine;
 use sensors::service::{Activity, Registered, Tracker};
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of known sources that are queued for one sensor. It gets further ones through
-/// the log.
+/// The most known sources that are queued for one sensor. The sensor gets further ones through the
+/// log.
 const MAX_WAITING: usize = 4_096;
-/// The maximum number of phones that are queued for one sensor. It gets further ones when they
+/// The most phones that are queued for one sensor. The sensor learns of further ones when they
 /// register again.
 const MAX_WAITING_PHONES: usize = 32_768;
 
@@ -53,7 +53,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// What has changed since the last call.
+    /// Returns the changes of the log's known sources since the last call.
     pub(super) fn read(&mut self, log: &KnownSources, now: Timestamp) -> SensorUpdate {
         if self.revision.replace(log.revision()) == Some(log.revision()) {
             return SensorUpdate::default();
@@ -78,14 +78,14 @@ impl Reader {
         sensor_update
     }
 
-    /// The phones that the sensor cannot have seen register.
+    /// Returns the phones whose registration the sensor cannot have seen.
     pub(super) fn read_phones(&mut self, tracker: &Tracker, now: Timestamp) -> Vec<Registered> {
         tracker.registered(&mut self.imports, now)
     }
 }
 
-/// The updates that each sensor of this host, by its number, has yet to receive from the others.
-/// This also works without quorum.
+/// For each sensor's number, the findings of this host's other sensors that it has yet to receive.
+/// This exchange also works without quorum.
 #[derive(Default)]
 pub(super) struct Exchange(BTreeMap<usize, SensorUpdate>);
 
@@ -109,7 +109,7 @@ impl Exchange {
         }
     }
 
-    /// Adds what the others have seen since this sensor's last call.
+    /// Adds to the update what the other sensors have seen since this sensor's last call.
     pub(super) fn receive(&mut self, sensor: usize, sensor_update: &mut SensorUpdate) {
         let SensorUpdate { known_sources, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
         sensor_update.known_sources.extend(known_sources);

@@ -18,7 +18,8 @@ use crate::runtime::firewall::enforced::BlockUpdate;
 #[derive(Serialize, Deserialize)]
 pub(super) struct Settings {
     pub(super) policy: Policy,
-    /// The secret of the proof filter.
+    /// The secret of the proof filter, with which the sensor recognises sources that are not
+    /// spoofed.
     pub(super) secret: [u8; 16],
     /// The host's wall clock.
     pub(super) now: Timestamp,
@@ -53,7 +54,8 @@ pub(super) enum Report {
     KnownSource(Vec<KnownSource>),
     Registered(Vec<IpAddr>),
     Counts(Counts),
-    /// Sent even when empty, which shows that the sensor watches.
+    /// The activity of phones and trunks. It is sent even when empty, to show that the sensor is
+    /// still watching.
     Service(Vec<Activity>),
     Signals(Signals),
     Systems {
@@ -73,7 +75,7 @@ pub(super) enum Report {
         count: u64,
         reason: String,
     },
-    /// Whether the kernel has taken the capture's filter. The sensor goes on in either case.
+    /// Whether the kernel has accepted the capture's filter. The sensor continues in either case.
     Filter(Result<(), String>),
     /// The packets have ended, perhaps with an error.
     Ended(Result<(), String>),
@@ -91,6 +93,6 @@ pub(super) struct Counts {
     pub(super) evicted: u64,
     /// Name, entries and capacity of each table.
     pub(super) tables: Vec<(String, usize, usize)>,
-    /// The hints of coverage since the last counts.
+    /// The hints about unprotected traffic since the last counts.
     pub(super) coverage: Vec<Coverage>,
 }

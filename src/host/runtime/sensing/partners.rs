@@ -14,12 +14,12 @@ use crate::runtime::recent_registrations::RecentRegistrations;
 
 /// How often the log's known sources are read again.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How often the firewall is reminded of all partners: it forgets them after a day.
+/// How often all partners are sent to the firewall again, which forgets them after a day.
 const REMIND_INTERVAL: Duration = Duration::from_secs(3_600);
 
 pub(crate) struct Partners {
     registered: RecentRegistrations,
-    /// Each system with each of its partners.
+    /// Pairs of a telephone system and one of its partners.
     known: BTreeSet<(IpAddr, IpAddr)>,
     removed: Vec<IpAddr>,
     /// The time of the newest report that was passed to the firewall.
@@ -75,7 +75,8 @@ impl Partners {
         self.known = known;
     }
 
-    /// Each system with each of its partners, and the addresses that are removed from the partners.
+    /// Returns the pairs of a telephone system and a partner, and the addresses that were removed
+    /// from the partners.
     pub(crate) fn known(&self) -> (Vec<(IpAddr, IpAddr)>, Vec<IpAddr>) {
         (self.known.iter().copied().collect(), self.removed.clone())
     }

@@ -90,7 +90,8 @@ impl SensorServers {
     }
 }
 
-/// Both ends of every forward: a sensor may see a packet before or after it is rewritten.
+/// Lists both ends of every port forward, since a sensor may see a packet before or after it is
+/// rewritten.
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     let mut all = Vec::new();
     for (server, forwards) in compute.forwards() {

@@ -32,9 +32,9 @@ use crate::runtime::workers::worker::{Link, Starting};
 const AUTH_FAILURES_INTERVAL: Duration = Duration::from_millis(500);
 /// How often active and flooded telephone systems are listed.
 const SYSTEMS_INTERVAL: Duration = Duration::from_secs(5);
-/// How often a filter is tried again that the kernel has refused.
+/// How often to retry a capture filter that the kernel has refused.
 const FILTER_INTERVAL: Duration = Duration::from_secs(10);
-/// Frames between two checks of the clock under load.
+/// How many frames are read between two checks of the clock under load.
 const FRAMES_AT_ONCE: u32 = 64;
 /// The maximum number of commands that wait for the next packet. Further ones wait in the host.
 const MAX_COMMANDS: usize = 256;
@@ -48,7 +48,7 @@ enum Due {
     No,
 }
 
-/// What a capture must show.
+/// The traffic that the capture filter must let through.
 #[derive(Clone, PartialEq, Eq)]
 struct Watched {
     ports: Vec<PortRange>,
@@ -89,7 +89,7 @@ impl Sensor {
         let flag = Arc::clone(&has_commands);
         std::thread::Builder::new()
             .name("orders".to_owned())
-            .spawn(move || take(from_host, &queue, &flag))?;
+            .spawn(move || queue_commands(from_host, &queue, &flag))?;
         let watched = Watched::of(&settings.policy);
         let mut engine = Engine::new(settings.policy, settings.secret);
         settings.known_sources.apply(&mut engine, settings.now);
@@ -111,14 +111,15 @@ impl Sensor {
         })
     }
 
-    /// Gives the engine one packet, and reports what it finds.
+    /// Passes one packet to the detection engine, and reports its findings.
     fn read(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         self.follow_commands();
         self.analyse(packet)
     }
 
-    /// Gives the engine the reports of servers whose connections the engine has seen by now.
-    /// `is_capture_empty`: the capture has had no frame since the last commands were handled.
+    /// Passes the servers' HEP reports to the detection engine, once it has seen their connections.
+    /// `is_capture_empty` says that the capture has had no frame since the last commands were
+    /// handled.
     fn read_guest_reports(&mut self, is_capture_empty: bool) -> io::Result<()> {
         if self.guest_reports.is_empty() {
             return Ok(());
@@ -134,7 +135,7 @@ impl Sensor {
         Ok(())
     }
 
-    /// Runs the engine, survives its panic, and reports what it finds.
+    /// Runs the detection engine, catches any panic, and reports its findings.
     fn analyse(&mut self, packet: impl FnOnce(&mut Engine, &mut Vec<Finding>)) -> io::Result<()> {
         if let Err(message) = panics::contain(|| packet(&mut self.engine, &mut self.findings)) {
             self.panics += 1;
@@ -227,7 +228,8 @@ impl Sensor {
         }))
     }
 
-    /// Reports the failed authentications of the last half second, and the end.
+    /// Reports the failed authentications of the last half second, and then that the sensor has
+    /// ended.
     fn end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
         self.report_counts(self.clocks.now().wall)?;
         Ok(self.host.send(&Report::Ended(ended.map_err(|error| format!("{error:#}"))))?)
@@ -236,7 +238,7 @@ impl Sensor {
 
 /// Queues the host's commands. It also ends the process when the host closes the channel, since the
 /// main thread may be blocked on a FIFO.
-fn take(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_commands: &AtomicBool) {
+fn queue_commands(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_commands: &AtomicBool) {
     while host.receive().is_ok_and(|command| queue.send(command).is_ok()) {
         has_commands.store(true, Ordering::Release);
     }
@@ -249,7 +251,8 @@ pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
     watch_device(device, starting, settings)
 }
 
-/// Watches the bridge that the host names. Only root can have put a device into that group.
+/// Watches the bridge that the host names. Only root can have put a device into the required device
+/// group.
 pub(crate) fn watch_bridge() -> anyhow::Result<()> {
     let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Bridge(0))?;
     match actuators::firewall::tunnelled_bridges()?.into_iter().find(|name| *name == settings.file) {
@@ -312,7 +315,7 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
     }
 }
 
-/// Receives reports of telephone systems.
+/// Receives the HEP reports of telephone systems.
 pub(crate) fn listen() -> anyhow::Result<()> {
     let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Reports)?;
     let socket = starting.file.take().context("the host has passed no socket")?;
@@ -344,7 +347,7 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
 /// Plays a capture back: a file once, a FIFO until its writer ends.
 pub(crate) fn play_back() -> anyhow::Result<()> {
     let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Playback)?;
-    // Standard input is the only open file that libpcap takes by name.
+    // Pass the file as standard input, the only open file that libpcap accepts by name.
     rustix::stdio::dup2_stdin(starting.file.take().context("the host has passed no capture")?)?;
     let name = std::mem::take(&mut settings.file);
     let mut sensor = Sensor::new(starting.confine()?, settings)?;

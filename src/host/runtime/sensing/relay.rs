@@ -46,7 +46,7 @@ const START_INTERVAL: Duration = Duration::from_secs(5);
 const POLICY_INTERVAL: Duration = Duration::from_millis(250);
 /// The maximum number of a sensor's tables that are shown. It has 39.
 const MAX_TABLES: usize = 64;
-/// A device's counters of frames that it lost for lack of buffers.
+/// The names of a device's counters for frames that it lost for lack of buffers.
 const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
 
 /// What a relay needs.
@@ -59,11 +59,11 @@ pub(crate) struct SensorTools {
     pub(crate) warnings: Warnings,
     pub(crate) block_feed: BlockFeed,
     pub(crate) geo: Geo,
-    /// The secret of the proof filter.
+    /// The secret of the proof filter, with which a sensor recognises sources that are not spoofed.
     pub(crate) secret: [u8; 16],
 }
 
-/// Starts the configured sensors. `reports` is the socket for reports of telephone systems.
+/// Starts the configured sensors. `reports` is the socket for the HEP reports of telephone systems.
 pub(crate) fn start(
     config: &Config,
     reports: Option<UdpSocket>,
@@ -94,7 +94,7 @@ pub(crate) fn start(
             thread("playback").spawn(move || relay.play_back(&path))?;
         }
         SensorConfig::Devices(devices) => {
-            // Two sensors of one device would replace each other.
+            // Remove duplicates, since two sensors of one device would replace each other.
             for device in BTreeSet::from_iter(devices) {
                 let relay = relay(WorkerRole::Sensor(device.clone()));
                 priority_spawner.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
@@ -134,9 +134,9 @@ struct Relay {
     tools: SensorTools,
     shared_by_sensors: Arc<SharedBySensors>,
     key: Option<Vec<u8>>,
-    /// The capture file or the bridge.
+    /// The name of the capture file or of the bridge.
     file: String,
-    /// Set when a bridge needs its sensor no more.
+    /// Set when a bridge no longer needs its sensor.
     is_over: Arc<AtomicBool>,
     /// The last counts of the running process.
     counts: Counts,
@@ -159,7 +159,7 @@ impl Relay {
         }
     }
 
-    /// The watched device; `None`: the packets do not come live.
+    /// The watched device; `None` if the packets are not captured live.
     const fn device(&self) -> Option<&str> {
         if let WorkerRole::Sensor(device) = &self.role {
             Some(device.as_str())
@@ -179,7 +179,7 @@ impl Relay {
         self.tools.shared.is_stopped() || self.is_over.load(Ordering::Relaxed)
     }
 
-    /// Runs one process after another until the host stops.
+    /// Runs the sensor's process, and restarts it until the host stops.
     fn keep_running(mut self, socket: Option<BorrowedFd<'_>>) {
         let mut subscriber = self.tools.block_feed.subscribe();
         loop {
@@ -356,7 +356,7 @@ impl Relay {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
         state.monitoring_counters.note_verdict(verdict.observed.rule, clocks.now());
         let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
-        // The time until a block counts only for live packets.
+        // The delay until a block is measured only for live packets.
         let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
         if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
             // No warning is sent, since it would block the whole address. The victim's host sees
@@ -377,8 +377,8 @@ impl Relay {
         self.observe(Observation { observed_at: verdict.at, fact });
     }
 
-    /// Blocks a source from which phones work, at the victim only, and reports its phones to the
-    /// log. No other host is warned, since a warning would block the source at all systems. The
+    /// Blocks a source with working phones only at the attacked system, and reports its phones to
+    /// the log. No other host is warned, since a warning would block the source at all systems. The
     /// verdict is reduced to what the log can record.
     fn block_at_system(&self, at: AtSystem, verdict: &mut Verdict, triggered_at: Option<Duration>) {
         let attack = &mut verdict.observed;
@@ -392,13 +392,13 @@ impl Relay {
             let is_listed = list.is_some_and(|list| {
                 self.observe(Observation { observed_at: verdict.at, fact: AttackEvent::PhonesSpared(list) })
             });
-            // Without its own list, the attack is only observed: the leader could use an earlier
-            // list, which may lack phones.
+            // If the list of spared phones could not be submitted, only observe the attack.
+            // Otherwise the leader could block with an earlier list, which may lack phones.
             attack.sanction = if is_listed { attack.sanction } else { Sanction::Observe };
         }
     }
 
-    /// Returns whether the node has taken the observation.
+    /// Submits an observation to the node. Returns whether the node has accepted it.
     fn observe(&self, observation: Observation) -> bool {
         let is_taken = self.tools.host.inbox.offer(Input::Observe(observation)).is_ok();
         if !is_taken {
@@ -408,7 +408,8 @@ impl Relay {
         is_taken
     }
 
-    /// Adds what is new to the host's counters, which go on when a process is replaced.
+    /// Adds the increase of a sensor's counts to the host's counters, which continue when a process
+    /// is replaced.
     fn count(&mut self, mut counts: Counts) {
         let new = |count: fn(&Counts) -> u64| count(&counts).saturating_sub(count(&self.counts));
         let missed = self.device().map_or(0, missed);

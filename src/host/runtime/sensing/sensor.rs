@@ -1,5 +1,5 @@
-//! What a host knows of its sensors: one for each network device, or one for a capture file, and
-//! one for reports of telephone systems.
+//! The host's state about its sensors. There is one sensor for each network device, or one for a
+//! capture file, and one for the HEP reports of telephone systems.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -25,10 +25,10 @@ use crate::runtime::locks::lock;
 
 /// State that the sensors share with the rest of the host.
 pub(crate) struct SensorState {
-    /// The policy with its number; a sensor gets it when the number has changed.
+    /// The policy with its version number. A sensor gets the policy when the number has changed.
     policy: Mutex<(u64, Policy)>,
     stop: AtomicBool,
-    /// The sums of all sensors.
+    /// The counters of all sensors, added up.
     counted: Mutex<SensorStatus>,
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
@@ -70,7 +70,7 @@ impl SensorState {
         self.calls.stop();
     }
 
-    /// What all sensors have counted; they read from `source`.
+    /// The counters of all sensors. `source` names where their packets come from.
     pub(crate) fn status(&self, source: String) -> SensorStatus {
         SensorStatus { source, ..*lock(&self.counted) }
     }
@@ -105,12 +105,12 @@ impl SensorState {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// The policy with its number.
+    /// The policy with its version number.
     pub(crate) fn policy(&self) -> (u64, Policy) {
         lock(&self.policy).clone()
     }
 
-    /// The sums of all sensors, to add to them.
+    /// Locks the summed counters of all sensors for an update.
     pub(super) fn counted(&self) -> MutexGuard<'_, SensorStatus> {
         lock(&self.counted)
     }
@@ -122,8 +122,8 @@ impl SensorState {
 }
 
 impl SensorState {
-    /// Restores what the telephone systems served before this start, and makes the first sensors
-    /// follow them.
+    /// Restores the state of phones, calls and trunks from before this start, and makes the first
+    /// sensors follow their telephone systems.
     pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
         self.service.start(&host.data, host.clocks.now().wall)?;
         self.calls.start(&host.data);
@@ -132,7 +132,7 @@ impl SensorState {
         Ok(())
     }
 
-    /// The service of the telephone system with these addresses.
+    /// Summarises the phones, calls and trunks of the telephone system with these addresses.
     pub(crate) fn summary(&self, addresses: &[IpAddr], now: Timestamp) -> Summary {
         self.service.tracker().summary(addresses, now)
     }
@@ -142,7 +142,7 @@ impl SensorState {
         self.service.tracker().phones(addresses, now)
     }
 
-    /// Exports a system's state for the host that gets it next.
+    /// Exports a system's state for its next host.
     pub(crate) fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
         self.service.tracker().export(addresses)
     }
@@ -153,7 +153,7 @@ impl SensorState {
         self.service.tracker().import(server, arrival, bytes, host.clocks.now().wall);
     }
 
-    /// Forgets the failures that a person has dismissed at this time.
+    /// Forgets the failures that a user has dismissed at this time.
     pub(crate) fn dismiss(&self, addresses: &[IpAddr], part: Part, at: Timestamp) {
         self.service.tracker().dismiss(addresses, part, at);
     }
@@ -204,7 +204,7 @@ pub(crate) fn check(config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The packets' source, for people.
+/// Describes where the packets come from, for display.
 pub(crate) fn source(config: &Config) -> String {
     let packets = match &config.sensor {
         SensorConfig::Off => None,

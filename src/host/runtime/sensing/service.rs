@@ -1,5 +1,6 @@
-//! The host's tracker of phones, calls and trunks: which systems it follows, and the file in which
-//! it outlasts a restart. Accounts and addresses of phones are in that file only, never in the log.
+//! The host's tracker of phones, calls and trunks. This module selects the systems that it follows,
+//! and saves its state in a file across restarts. Accounts and addresses of phones are in that file
+//! only, never in the log.
 
 #![expect(clippy::disallowed_methods, reason = "this shell keeps a file")]
 
@@ -23,11 +24,10 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The longest time between two writes, in polls. Even an unchanged file must record until when the
 /// host has watched.
 const MAX_POLLS: usize = 12;
-/// The write waits one more poll for each time that the file has this many bytes, to spare the
-/// disk.
+/// For every this many bytes of the file, a write waits one more poll, to spare the disk.
 const BYTES_PER_POLL: usize = 50_000;
 
-/// What the sensors have seen of the service of telephone systems.
+/// What the sensors have seen of the phones, calls and trunks of telephone systems.
 #[derive(Default)]
 pub(crate) struct ServiceState {
     tracker: Mutex<Tracker>,

@@ -30,16 +30,17 @@ use crate::runtime::state::{CheckpointStatus, EndedRebuild, SharedState};
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often to check while checkpoints contain erased data.
 const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(1);
-/// Entries after which a checkpoint is due; a start folds as many in a tenth of a second.
-const ENTRIES: u64 = 50_000;
+/// A checkpoint is due after this many entries. A starting host folds that many in a tenth of a
+/// second.
+const CHECKPOINT_AFTER_ENTRIES: u64 = 50_000;
 /// Time after which a checkpoint is due if the log has advanced.
-const SECONDS: Duration = Duration::from_secs(60);
+const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 /// The thread rests this many times as long as it works. Reading and writing a million blocks takes
 /// seconds: without rests, checkpoints cost an eighth of the throughput of three hosts on one
 /// machine.
 const REST: u32 = 40;
-/// How often to offer rebuilt projections to the driver. Each offer is closer to the log's end,
-/// unless the log grows faster than it is folded.
+/// How many times rebuilt projections are offered to the driver. Each offer is closer to the log's
+/// end, unless the log grows faster than it is folded.
 const HANDOVERS: u32 = 64;
 /// How long to wait for the driver, which never sleeps nearly as long.
 const ANSWER_WITHIN: Duration = Duration::from_secs(60);
@@ -47,7 +48,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(60);
 enum Command {
     /// Rebuild all projections.
     Rebuild,
-    /// The driver's answer to an offer.
+    /// The driver's answer to an offer of rebuilt projections.
     Answer(Handover),
 }
 
@@ -68,7 +69,7 @@ impl CheckpointHandle {
         checkpoint_status.rebuilds
     }
 
-    /// Passes on the driver's answer to an offer.
+    /// Passes on the driver's answer to an offer of rebuilt projections.
     pub(crate) fn hand_back(&self, handover: Handover) {
         let _ = self.0.send(Command::Answer(handover)); // Without the thread the process is stopping.
     }
@@ -100,7 +101,6 @@ struct CheckpointWorker {
     saved: LogIndex,
 }
 
-/// Starts the thread.
 pub(crate) fn start(
     CommandReceiver(commands): CommandReceiver,
     checkpoint_setup: CheckpointSetup,
@@ -125,7 +125,7 @@ fn checkpoint_status(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
 impl CheckpointWorker {
     fn run(mut self, commands: &Receiver<Command>) {
         let mut rested = Instant::now();
-        let mut next = Instant::now() + SECONDS;
+        let mut next = Instant::now() + CHECKPOINT_INTERVAL;
         loop {
             match commands.recv_timeout(self.pause()) {
                 Ok(Command::Rebuild) => self.rebuild(commands),
@@ -133,11 +133,11 @@ impl CheckpointWorker {
                 Err(RecvTimeoutError::Disconnected) => return,
                 Err(RecvTimeoutError::Timeout) => {}
             }
-            // A checkpoint must not be ahead of the durable log: a host that lost its log's end is
-            // recognised by that.
+            // A checkpoint must not be ahead of the durable log, since that is how a host detects
+            // that it has lost its log's end.
             let upto = self.applied().min(self.durable.get());
             let must_erase = (self.saved.next()..=upto).contains(&*self.host.state.erased.borrow());
-            let many = upto.get().saturating_sub(self.saved.get()) >= ENTRIES;
+            let many = upto.get().saturating_sub(self.saved.get()) >= CHECKPOINT_AFTER_ENTRIES;
             let started = Instant::now();
             let is_due = (many && rested <= started) || next <= started;
             if upto <= self.saved || !(is_due || must_erase) {
@@ -146,7 +146,7 @@ impl CheckpointWorker {
             self.write(upto);
             let took = started.elapsed();
             rested = Instant::now() + took * REST;
-            next = rested.max(Instant::now() + SECONDS);
+            next = rested.max(Instant::now() + CHECKPOINT_INTERVAL);
         }
     }
 
@@ -223,7 +223,8 @@ impl CheckpointWorker {
         }
     }
 
-    /// Returns the entry at which the new projections took over, and the old ones that differed.
+    /// Replaces the live projections with rebuilt ones. Returns the entry at which they took over,
+    /// and the old ones that differed.
     fn replace(&mut self, commands: &Receiver<Command>) -> anyhow::Result<(LogIndex, Vec<String>)> {
         let host = Arc::clone(&self.host);
         let report = |index| checkpoint_status(&host.state).rebuild = Some(index);
@@ -259,7 +260,7 @@ fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
     }
 }
 
-/// The projections in use whose state differs from the log's fold at this entry.
+/// Names the live projections whose state differs from a fresh fold of the log at this entry.
 fn compare(index: LogIndex, served: &Folded, folded: &Folded) -> Vec<String> {
     let mut differed = Vec::new();
     for (served, folded) in served.progress().into_iter().zip(folded.progress()) {

@@ -14,18 +14,20 @@ use log_format::reserve;
 use plumbing::whole_file::{self, Draft};
 use thiserror::Error;
 
-/// The token of `/metrics`. It stays the same after a restart, since other machines have copies.
+/// The file with the token of `/metrics`. The token stays the same after a restart, since other
+/// machines have copies.
 pub const METRICS_TOKEN: &str = "metrics-token";
-/// How often a process was started on this directory.
+/// The file that counts how often a process was started on this directory.
 const STARTS: &str = "starts";
-/// The incarnation of the host in this directory.
+/// The file with the host's incarnation, a random number that changes when the directory gets a new
+/// log.
 pub const INCARNATION: &str = "incarnation";
-/// The last known members: id and address, one a line.
+/// The file with the last known members, one id and address per line.
 const MEMBERS: &str = "members";
-/// The incarnation of directories from before incarnations were random.
+/// The incarnation of a directory that was created by a version without random incarnations.
 const UNDRAWN_INCARNATION: Incarnation = Incarnation::new(1);
 
-/// An error with one of these files.
+/// An error with one of the small files in the data directory.
 #[derive(Debug, Error)]
 pub enum FileError {
     /// A file does not contain a number.
@@ -57,7 +59,7 @@ pub struct DataDirectory {
 }
 
 impl DataDirectory {
-    /// The directory, which the log has made.
+    /// Opens the directory, which the log has already created.
     pub fn open(path: &Path) -> Self {
         Self { path: path.to_owned() }
     }
@@ -124,7 +126,8 @@ impl DataDirectory {
         self.replace_bytes(name, text.as_bytes())
     }
 
-    /// Like [`Self::replace`], for binary data.
+    /// Replaces a file with binary data. After a power failure it has the old content or the new
+    /// one.
     pub fn replace_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), FileError> {
         let path = self.path.join(name);
         let write = || {
@@ -133,7 +136,8 @@ impl DataDirectory {
             draft.commit(bytes)
         };
         let written = match write() {
-            // A host must start on a full disk, too, to unblock and to erase.
+            // Free the reserved space and retry: a host must start even on a full disk, so that it
+            // can unblock and erase.
             Err(error) if is_full(&error) && reserve::spend(&StdDisk, &self.path)? => write(),
             written => written,
         };

@@ -1,4 +1,5 @@
-//! Thread that watches the free space of the data directory, and keeps the reserve for a full disk.
+//! Thread that watches the free space of the data directory, and maintains the reserve, which is
+//! space that is freed when the disk is full.
 
 #![expect(clippy::disallowed_methods, reason = "this shell owns the thread that looks at the disk")]
 use std::path::Path;
@@ -10,12 +11,13 @@ use log_format::disk::{Disk, Space as DiskSpace, StdDisk};
 use log_format::reserve::{Reserve, SpaceLimits, SpaceState};
 use projections::host_status::DiskState;
 
-/// How often to check: even a busy writer needs longer to fill the space above the limit.
+/// How often the free space is checked. Even a busy writer needs longer to fill the space above the
+/// limit.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of polls between two attempts to restore a spent reserve.
 const POLLS_BEFORE_KEEPING: u32 = 60;
 
-/// The last state of the disk.
+/// The disk's state at the last check.
 #[derive(Clone, Default)]
 pub(crate) struct Space {
     is_low: Arc<AtomicBool>,
@@ -42,7 +44,7 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
     let poll = move || {
         let limits = SpaceLimits::default();
         let reserve = Reserve::new(Arc::new(StdDisk), &data, limits);
-        keep(&reserve);
+        restore_reserve(&reserve);
         let mut polls = 0;
         loop {
             match StdDisk.space(&data) {
@@ -58,7 +60,7 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
             polls += 1;
             if polls == POLLS_BEFORE_KEEPING {
                 polls = 0;
-                keep(&reserve);
+                restore_reserve(&reserve);
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -79,7 +81,7 @@ fn publish(told: &Space, is_low: bool) {
 }
 
 /// Makes the reserve if it is missing and there is space for it.
-fn keep(reserve: &Reserve<StdDisk>) {
+fn restore_reserve(reserve: &Reserve<StdDisk>) {
     match reserve.keep() {
         Ok(SpaceState::Ample | SpaceState::Low | SpaceState::ReserveSpent) => {}
         Err(error) => tracing::warn!(%error, "cannot make the reserve for a full disk"),

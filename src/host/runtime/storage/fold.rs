@@ -20,11 +20,11 @@ use node::state::foldable;
 use projections::projection::{Folded, Projection};
 use projections::read::ReadModels;
 
-/// Bytes of entries in one block: some hundred events, so that passing blocks on costs next to
-/// nothing.
+/// The size of one block of entries. It has some hundred events, so that passing blocks between
+/// threads costs next to nothing.
 const BLOCK_BYTES: usize = 64 << 10;
-/// Blocks in each projection's queue: a few megabytes, enough that the projections do not wait for
-/// each other.
+/// How many blocks each projection's queue can have. That is a few megabytes, enough that the
+/// projections do not wait for each other.
 const BLOCKS: usize = 16;
 
 /// Decoded entries in log order, without those that have no events.
@@ -84,7 +84,7 @@ pub(crate) fn beside<D: Disk>(
     })
 }
 
-/// Like [`beside`], for the read models alone.
+/// Folds only the read models up to this entry, on the calling thread.
 pub(crate) fn views<D: Disk>(
     history: &History<D>,
     views: &mut ReadModels,
@@ -105,7 +105,8 @@ fn forward(block: Block, projections: [&SyncSender<Arc<Block>>; 2]) {
     }
 }
 
-/// Checkpoints may end at different entries, so each projection skips those that it has.
+/// Applies a block to a projection. Checkpoints may end at different entries, so it skips the
+/// entries that the projection already has.
 fn fold_block<P: Projection>(projection: &mut P, block: &Block) {
     for (index, envelope) in block {
         if projection.applied() < *index {
@@ -131,7 +132,8 @@ fn read<D: Disk>(
         if let Some(envelope) = foldable(&entry)? {
             if let Some(cut) = cut_in(&envelope) {
                 seen.open_bytes = 0;
-                // Other entries may stand between a chapter's end and its cut.
+                // There may be other entries between a chapter's last entry and the entry that cuts
+                // the chapter.
                 if from < before && before <= cut.last && may_stop() {
                     seen.stopped_at = Some((cut.chapter, cut.last));
                     break;

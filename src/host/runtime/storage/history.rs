@@ -34,9 +34,9 @@ use crate::runtime::handle::HostHandle;
 
 /// The maximum number of cached states. Each may need as much memory as the current read models
 /// without their attacks.
-const KEPT: usize = 2;
-/// How long a state stays cached, also while it is in use: data that the cluster erases must
-/// disappear here, too.
+const MAX_CACHED_STATES: usize = 2;
+/// How long a state stays cached, even if it is in use. Data that the cluster erases must disappear
+/// from the cache too.
 const KEPT_FOR: Duration = Duration::from_secs(600);
 /// The maximum number of requested moments, including the one in progress.
 const WANTED: usize = 4;
@@ -68,7 +68,7 @@ struct Cache {
     /// The requested moments, each with the time of its last request. The first is in progress.
     wanted: VecDeque<(IndexOrTime, Instant)>,
     progress: Option<Progress>,
-    /// The last failure, until a request has got it.
+    /// The last failure, kept until it has been returned to a request.
     failed: Option<(IndexOrTime, PastError)>,
 }
 
@@ -76,7 +76,7 @@ struct CachedModels {
     at: IndexOrTime,
     past: Past,
     until: Instant,
-    /// What it has forgotten.
+    /// The data that had been erased from this state when it was cached.
     forgotten: Forgotten,
 }
 
@@ -128,7 +128,7 @@ impl HistoryCache {
         }
     }
 
-    /// The answer for a moment, if it is known; `None`: the thread will find out.
+    /// The answer for a moment, if it is known. `None` means that the thread has yet to compute it.
     fn known_answer(&self, at: IndexOrTime) -> Option<Result<Past, PastError>> {
         let forgotten = self.0.host.views().forgotten();
         let mut cache = self.cache();
@@ -248,12 +248,13 @@ impl Cache {
     }
 
     fn make_room(&mut self) {
-        while self.kept.len() >= KEPT {
+        while self.kept.len() >= MAX_CACHED_STATES {
             self.kept.pop_front();
         }
     }
 
-    /// Frees space first, so that a state that would be dropped anyway is reused without a copy.
+    /// Returns the nearest earlier cached state. It evicts first, so that a state that would be
+    /// dropped anyway is reused without a copy.
     fn take_nearest(&mut self, is_before: impl Fn(&ReadModels) -> bool) -> Arc<ReadModels> {
         let before = self.kept.iter().map(|kept| &kept.past.views).filter(|views| is_before(views));
         let nearest = before.max_by_key(|views| views.applied()).cloned();
@@ -283,7 +284,7 @@ pub(crate) fn check_reached(at: IndexOrTime, last: LogIndex, now: Timestamp) -> 
     if is_ahead { Err(PastError::Ahead { last, now }) } else { Ok(()) }
 }
 
-/// The last entry before the first that was accepted after a time.
+/// Finds the last entry up to which all commands were accepted by this time.
 pub(crate) fn accepted_by<D: Disk>(
     history: &History<D>,
     time: Timestamp,
@@ -292,7 +293,7 @@ pub(crate) fn accepted_by<D: Disk>(
     accepted_after(history, time, LogIndex::default(), last)
 }
 
-/// Like [`accepted_by`], given that the entry `known` was accepted by that time.
+/// Does the search of [`accepted_by`] from the entry `known` on, which was accepted by that time.
 fn accepted_after<D: Disk>(
     history: &History<D>,
     time: Timestamp,

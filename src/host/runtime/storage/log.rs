@@ -83,10 +83,11 @@ pub(crate) fn open(
     }
 }
 
-/// Files and folders that exist only beside a log.
+/// Files and folders whose presence shows that the directory has had a log.
 const REMAINS: [&str; 4] = ["chapters", "spool", "starts", "projections.sled"];
 
-/// Refuses to create a second log: the first one was lost, or its disk is not mounted.
+/// Refuses to create a log where there are remains of an earlier one. That log was lost, or its
+/// disk is not mounted.
 fn refuse_remains(data: &Path) -> anyhow::Result<()> {
     let names = StdDisk.list(data).unwrap_or_default(); // A missing directory is empty.
     if let Some(remains) = REMAINS.into_iter().find(|remains| names.iter().any(|name| name == remains)) {

@@ -1,5 +1,6 @@
-//! Searches the log, and runs back-tests on it. Only the answer is held in memory: for the newest
-//! entries it reads the last chapter first, each chapter forwards and once.
+//! Searches the log, and runs back-tests, which replay it with other settings. Only the answer is
+//! kept in memory. A search for the newest entries begins with the last chapter, and reads each
+//! chapter once, forwards.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -194,7 +195,8 @@ fn matching<'a, D: Disk>(
     from: LogIndex,
     upto: LogIndex,
 ) -> impl Iterator<Item = anyhow::Result<(LogIndex, Envelope)>> + 'a {
-    // Attacks and routine are most of the log, and have files of their own.
+    // Skip attacks and routine events if possible. They are most of the log, and have files of
+    // their own.
     let is_permanent = query.filter.wants_only_lasting();
     let spans = if is_permanent { Span::all(log, from, upto) } else { Vec::new() };
     let chunks = spans.into_iter().flat_map(move |span| chunks_of(span, from, upto));
@@ -210,7 +212,7 @@ fn matching<'a, D: Disk>(
     })
 }
 
-/// The entries of a span from `from` to `upto`, in pieces that are decoded one at a time.
+/// Splits the entries of a span from `from` to `upto` into chunks, which are decoded one at a time.
 fn chunks_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
     let last = span.last.min(upto);
     (span.first.max(from).get()..=last.get()).step_by(CHUNK as usize).map(move |first| Span {

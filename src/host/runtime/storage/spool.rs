@@ -1,7 +1,7 @@
-//! Thread of the spool: writes observations in groups, reads them back, and removes those that the
-//! log has.
+//! Thread of the spool, which stores this host's observations until the log has them. It writes
+//! them in groups, reads them back, and removes those that the log has.
 //!
-//! An error of the disk ends the process, as for the log. A full disk does not: the host continues,
+//! A disk error ends the process, as it does for the log. A full disk does not: the host continues,
 //! observations that did not fit may be lost at a crash, and the log notes the gap at the next
 //! start.
 
@@ -25,7 +25,7 @@ const IDLE: Duration = Duration::from_millis(50);
 const RESTING: Duration = Duration::from_secs(1);
 /// The maximum number of records in one group, which takes one write and one sync.
 const GROUP: usize = 4_096;
-/// How long to wait for room in the driver's inbox before trying again.
+/// How long to wait before retrying when the driver's inbox is full.
 const INBOX_PAUSE: Duration = Duration::from_millis(5);
 
 /// Sends commands to the thread, which ends when this is dropped.
@@ -37,13 +37,13 @@ impl SpoolHandle {
         self.send(SpoolOrder::Append(record));
     }
 
-    /// Removes records up to this number: the log has them.
+    /// Removes the records up to this number, because the log has them.
     pub(crate) fn taken(&self, upto: OriginSequence) {
         self.send(SpoolOrder::Taken(upto));
     }
 
-    /// Removes all records that the log has, also those in the current file: old attack data is
-    /// being erased.
+    /// Removes all records that the log has, including those in the current file. This is needed
+    /// when old attack data is erased.
     pub(crate) fn leave_behind(&self) {
         self.send(SpoolOrder::LeaveBehind);
     }
@@ -58,7 +58,6 @@ impl SpoolHandle {
     }
 }
 
-/// Starts the thread.
 pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolHandle> {
     let (sender, orders) = channel();
     let worker = SpoolWorker::new(spool);
@@ -87,7 +86,7 @@ fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolO
     }
 }
 
-/// The node needs every answer, so this waits while its inbox is full.
+/// Sends an answer to the node. The node needs every answer, so this waits while its inbox is full.
 fn notify(inbox: &Inbox, spooled: &Spooled) {
     while let Err(InboxError::Full) = inbox.offer(Input::Spooled(spooled.clone())) {
         std::thread::sleep(INBOX_PAUSE);

@@ -65,7 +65,7 @@ impl Receiver {
         Self { socket: BufReader::new(socket), max_bytes: MAX_STATE }
     }
 
-    /// Waits for the next message. After an error the channel is of no more use.
+    /// Waits for the next message. After an error the channel must not be used again.
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).map_err(explained)?;
@@ -83,7 +83,7 @@ impl Receiver {
         self.socket.get_ref().set_read_timeout(timeout)
     }
 
-    /// Closes the socket for both directions, so that a sender which waits gives up.
+    /// Closes the socket in both directions, so that a blocked sender returns.
     pub(crate) fn close(&self) {
         drop(self.socket.get_ref().shutdown(Shutdown::Both));
     }

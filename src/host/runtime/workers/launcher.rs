@@ -1,5 +1,5 @@
-//! The launcher: the one process that keeps the capabilities of all roles, so that a worker can be
-//! started again. All that it reads is the number of a role.
+//! The launcher is the only process that keeps the capabilities of all roles, so that a worker can
+//! be restarted. Its only input is the number of a role.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -54,7 +54,7 @@ fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
 }
 
 fn end(mut child: Child) {
-    // Both fail only if it is gone already.
+    // Both calls fail only if the child is gone already.
     drop(child.kill());
     drop(child.wait());
 }

@@ -31,7 +31,7 @@ impl WorkerRole {
     /// The most bridges with a tunnel that one host watches.
     pub(crate) const MAX_BRIDGES: usize = 256;
 
-    /// The number by which the launcher with these roles knows this one.
+    /// The number by which a launcher that was started with `roles` identifies this role.
     pub(super) fn number_among(&self, roles: &[Self]) -> Option<usize> {
         let (listed, more) =
             if let Self::Bridge(more) = self { (&Self::Bridge(0), *more) } else { (self, 0) };
@@ -58,13 +58,13 @@ impl WorkerRole {
             roles.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
         }
         roles.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
-        // This role comes last, and stands for all higher numbers.
+        // This role must come last, since all higher numbers also mean a bridge.
         if matches!(config.sensor, SensorConfig::Devices(_)) { roles.push(Self::Bridge(0)); }
         roles
     }
 
-    /// The capabilities with which the worker starts. It raises its priority and opens its capture
-    /// with them, and keeps only [`Self::keeps`].
+    /// The capabilities with which the worker starts. It uses them to raise its priority and to
+    /// open its capture, and then keeps only those of [`Self::keeps`].
     pub(super) fn starts_with(&self) -> Set {
         self.keeps()
             | match self {
@@ -127,7 +127,7 @@ impl fmt::Display for WorkerRole {
     }
 }
 
-/// The devices on which the requests of a self-test pass.
+/// The devices through which the requests of a self-test pass.
 pub(crate) fn tested_devices(config: &Config) -> &[String] {
     match &config.sensor {
         SensorConfig::Devices(devices) => devices,

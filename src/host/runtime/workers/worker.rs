@@ -1,5 +1,5 @@
-//! How a worker begins, in its own process: it takes its settings, opens what it needs, confines
-//! itself, and tells the host.
+//! The start-up of a worker in its own process: it receives its settings, opens what it needs,
+//! confines itself, and reports to the host.
 
 #![expect(clippy::disallowed_methods, reason = "this shell starts processes")]
 
@@ -23,7 +23,7 @@ use crate::runtime::confinement::{self, Calls, Files, Rights};
 /// The first argument of a worker's command line.
 pub const COMMAND: &str = "worker";
 
-/// A worker's first message: what confines it, or why it cannot start.
+/// A worker's first message, which says how it is confined, or why it cannot start.
 pub(super) type Hello = Result<ProcessView, String>;
 
 /// A worker that has not confined itself yet.
@@ -31,7 +31,7 @@ pub(crate) struct Starting {
     role: WorkerRole,
     channel: RawFd,
     host: Link,
-    /// What the host has opened for it.
+    /// The file or socket that the host has opened for the worker.
     pub(crate) file: Option<OwnedFd>,
 }
 
@@ -41,20 +41,21 @@ pub(crate) struct Link {
     pub(crate) reports: Sender,
 }
 
-/// The command for a worker with this socket. It runs the host's own program, also after an upgrade
-/// has replaced the file.
+/// Builds the command that starts a worker with this socket. It runs the host's own executable,
+/// even after an upgrade has replaced the file.
 pub(super) fn command(socket: OwnedFd) -> Command {
     let mut command = Command::new("/proc/self/exe");
     command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null());
     for variable in engines::supervisor::VARIABLES {
         command.env_remove(variable);
     }
-    // The allocator returns freed memory only during later work, which an idle worker does not have.
+    // Return freed memory at once. By default the allocator does that only during later work, which
+    // an idle worker does not have.
     command.env("MIMALLOC_PURGE_DELAY", "0");
     command
 }
 
-/// Names the process, ties its life to its parent's, and returns the socket to the host.
+/// Sets the process's name, makes it end with its parent, and returns the socket to the host.
 pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned()?;
     let is_socket = FileType::from_raw_mode(rustix::fs::fstat(&socket)?.st_mode) == FileType::Socket;
@@ -88,7 +89,7 @@ impl Starting {
         Ok((Self { role: role.clone(), channel, host, file }, settings))
     }
 
-    /// Gives up what the role does not need any more.
+    /// Drops the privileges that the role no longer needs.
     pub(crate) fn confine(self) -> anyhow::Result<Link> {
         let (calls, files) = match self.role {
             WorkerRole::Sensor(_) | WorkerRole::Bridge(_) | WorkerRole::Playback | WorkerRole::Reports | WorkerRole::Selftest(_) => {

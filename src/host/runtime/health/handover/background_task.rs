@@ -19,8 +19,9 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The time between two polls. The next constant applies while a server changes its host.
+/// The time between two polls.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The time between two polls while a server changes its host.
 const POLL_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
 /// The interval for removing the metrics of servers that this host has never known. The first
 /// removal waits as long, since a host that is still fetching the log does not know all servers.
@@ -71,7 +72,7 @@ impl HandoverTask {
         Self { shared: Arc::clone(shared), stores, last_poll, known, next_tidying, problem }
     }
 
-    /// Works with the files on a thread that may block.
+    /// Runs file operations on the stores in a blocking thread.
     async fn with_stores<T: Default + Send + 'static>(
         &self,
         work: impl FnOnce(&Stores) -> T + Send + 'static,
@@ -80,7 +81,7 @@ impl HandoverTask {
         spawn_blocking(move || work(&stores)).await.unwrap_or_default()
     }
 
-    /// Returns the time until the next poll.
+    /// Runs one poll, and returns the time until the next.
     async fn poll(&mut self, now: Duration) -> Duration {
         let host = Arc::clone(&self.stores.host);
         let this = self.stores.host.identity.host;

@@ -33,7 +33,7 @@ pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Opti
 
 /// Whether a host keeps copies of the files of another host's server.
 pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -> bool {
-    // Each server has its own order of the hosts, so that all share the copies.
+    // Rank the hosts differently for each server, to spread the copies over all hosts.
     let rank = |host: HostId| {
         let mut hasher = DefaultHasher::new();
         (server.id, host).hash(&mut hasher);

@@ -22,8 +22,9 @@ use crate::runtime::locks::lock;
 use crate::runtime::sensing::calls::RecordingSettings;
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The most bytes of calls in one response. The next constant limits its changed histories.
+/// The most bytes of calls in one response.
 const MAX_CALL_BYTES: usize = 2 << 20;
+/// The most changed histories of metrics in one response.
 const MAX_HISTORIES: usize = 4;
 /// The most bytes of all [`FilesRequest`]s in one request.
 const MAX_ASKED_BYTES: usize = 600_000;
@@ -103,7 +104,8 @@ impl Stores {
         all
     }
 
-    /// `None` if this host does not know the server yet, or cannot read its calls.
+    /// Builds the response with a server's calls; `None` if this host does not know the server yet,
+    /// or cannot read its calls.
     fn respond_with_calls(&self, FilesRequest { server, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
         let this = self.host.identity.host;
         let RecordingSettings { folder, .. } = self.settings(*server)?;
@@ -184,7 +186,7 @@ impl Stores {
         }
     }
 
-    /// Marks as cut the calls that a server of this host had open on a lost host.
+    /// Marks the calls that one of this host's servers had open on a lost host as cut off.
     pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
         let settings = self.settings(server);
         let mut store = self.sensors.calls.store();

@@ -9,7 +9,7 @@ use projections::decide::{Compute, Server};
 use super::copy_holders::{interval, is_copy_holder};
 use super::messages::{Copied, FilesResponse};
 
-/// The time between two copies of a history. Each one writes to the disk.
+/// The time between two copies of a server's history of metrics. Each copy writes to the disk.
 const METRICS_INTERVAL: Duration = Duration::from_secs(600);
 /// The time between two requests about a server that is switched off.
 const STOPPED_INTERVAL: Duration = Duration::from_secs(60);
@@ -28,7 +28,7 @@ pub(super) struct FileSelection {
     pub(super) metrics: bool,
 }
 
-/// What this host has of one other host's files of one server.
+/// The progress of copying one server's files from one other host.
 #[derive(Default)]
 struct SyncState {
     /// When the other host was last asked, by the monotonic clock.
@@ -36,12 +36,12 @@ struct SyncState {
     asked_at: Option<Duration>,
     tries: u32,
     metrics_at: Option<Duration>,
-    /// The revision of the other host's calls that this host has completely, while they do not
-    /// change.
+    /// The revision of the other host's calls that this host has copied completely; `None` while
+    /// the calls keep changing.
     revision: Option<u64>,
-    /// Whether the other host has more right now. The next field says whether it will never have
-    /// more.
+    /// Whether the other host has more data right now.
     has_more: bool,
+    /// Whether the other host will never have more data.
     is_settled: bool,
 }
 
@@ -73,7 +73,7 @@ impl Copies {
         arrived
     }
 
-    /// What to ask each of these other hosts now, the longest wait first.
+    /// Returns the requests that are due for each of these hosts, the longest waiting first.
     pub(super) fn due(
         &self,
         compute: &Compute,
@@ -115,8 +115,8 @@ impl Copies {
         by_host.into_iter().map(|(host, (file_selections, _))| (host, file_selections)).collect()
     }
 
-    /// Records the response to a request that was sent at this time. `None`: there was no response,
-    /// or it could not be stored. Returns whether that host has more right now.
+    /// Records the response to a request that was sent at this time. `None` means that there was no
+    /// response, or that it could not be stored. Returns whether that host has more data right now.
     pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
         let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else { return false };
         let from = file_selection.host;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::runtime::resource_metrics::ring::{Gaps, History};
 
-/// Lists what the requester has of a server's files, and so asks for the rest.
+/// Lists which parts of a server's files the requester has. The responder sends the rest.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FilesRequest {
     #[serde(rename = "vps")]
@@ -18,7 +18,7 @@ pub(crate) struct FilesRequest {
     pub(super) metrics: Option<Gaps>,
 }
 
-/// What the responder has beyond the requester's files.
+/// The parts of a server's files that the requester lacks.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct FilesResponse {
@@ -31,10 +31,10 @@ pub(crate) struct FilesResponse {
     pub(super) parts: Vec<Part<String>>,
     #[serde(rename = "figures")]
     pub(super) metrics: History,
-    /// Whether the responder has anything that the requester lacked. The next field says whether
-    /// all of it is in this response.
+    /// Whether the responder has anything that the requester lacked.
     #[serde(rename = "has_news")]
     pub(super) has_changes: bool,
+    /// Whether this response contains everything that the requester lacked.
     pub(super) is_whole: bool,
     /// Whether the responder has stopped recording the server.
     #[serde(rename = "has_let_go")]
@@ -49,6 +49,6 @@ pub(crate) struct FilesResponse {
 pub(super) struct Copied {
     pub(super) host: HostId,
     pub(super) until: u64,
-    /// When the oldest call began that was still open then; 0 if none was.
+    /// The start of the oldest call that was still open at that time; 0 if none was open.
     pub(super) open_since: u64,
 }

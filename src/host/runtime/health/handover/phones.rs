@@ -23,21 +23,21 @@ use crate::runtime::sensing::sensor::SensorState;
 
 /// How long a server that has arrived waits for the last answer of its former host.
 const LAST_ANSWER_TAKES: Duration = Duration::from_secs(2);
-/// The wait for a former host that is alive but may be busy. It covers the timeouts of two
+/// How long to wait for a former host that is alive but may be busy. It covers the timeouts of two
 /// requests.
 const ANSWER_OF_A_BUSY_HOST_TAKES: Duration = Duration::from_secs(12);
-/// How long what is known of a removed server is kept. By then its phones have registered again.
+/// How long the phone state of a removed server is kept. By then its phones have registered again.
 const REMOVED_LASTS: Duration = Duration::from_secs(3_600);
 /// The most bytes of state in one answer. With its encoding, that fits into a message.
 const MAX_ANSWER_BYTES: usize = 700_000;
-/// The most bytes that a host keeps for the servers of others.
+/// The most bytes of phone state that a host keeps for other hosts' servers.
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
 /// A server and its state in Base64. The state is empty if nothing is known, or if it is too large.
 pub(crate) type Exported = (ServerId, String);
 
-/// Exports the states of as many of these servers as fit. A server that this host's log lacks yet
-/// gets no answer.
+/// Exports the states of as many of these servers as fit. A server that is not in this host's log
+/// yet is skipped.
 pub(crate) fn export(
     host: &HostHandle,
     phone_states: &Mutex<PhoneStateCache>,
@@ -118,7 +118,7 @@ impl PhoneStateCache {
         });
     }
 
-    /// The newest knowledge of a removed server that had one of this server's addresses.
+    /// Returns the newest phone state of a removed server that had one of this server's addresses.
     fn left_to(&self, compute: &Compute, server: &Server) -> Option<Vec<u8>> {
         let addresses = addresses_of(server);
         let is_left = |(id, kept): &(&ServerId, &CachedState)| {
@@ -133,7 +133,7 @@ impl PhoneStateCache {
             .map(|(_, kept)| kept.bytes.clone())
     }
 
-    /// Takes the states of the servers that have arrived.
+    /// Removes and returns the states of the servers that have arrived at this host.
     pub(crate) fn take_arrived(
         &mut self,
         compute: &Compute,
@@ -153,8 +153,8 @@ impl PhoneStateCache {
         self.kept.get(&id).is_some_and(|kept| kept.arrived_at.is_some())
     }
 
-    /// The servers to ask for now, by the hosts to ask, with the oldest knowledge first. `others`
-    /// are the hosts that can answer.
+    /// Returns the servers whose state must be requested now, grouped by the host to ask, with the
+    /// oldest state first. `others` are the hosts that can answer.
     pub(super) fn due(
         &mut self,
         compute: &Compute,
@@ -193,7 +193,8 @@ impl PhoneStateCache {
                 tried.insert(from);
                 continue;
             }
-            // Any answer is the last one for a restored server, also if it was asked for a moment early.
+            // For a restored server, any answer counts as the final one, even if it was requested
+            // just before the arrival.
             let complete_at = kept.tried.take().and(kept.arrived_at);
             kept.asked_at = kept.asked_at.max(complete_at).max(Some(asked_at));
             let after = held - kept.bytes.len() + bytes.len();

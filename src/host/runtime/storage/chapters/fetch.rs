@@ -1,4 +1,4 @@
-//! Another host that has chapters, at the other end of the bulk connection.
+//! Fetches the files of chapters from another host, over the bulk connection.
 
 use consensus::rt::bulk::{BulkClient, BulkError, FilePart};
 use log_format::ids::{ChapterNumber, HostId};
