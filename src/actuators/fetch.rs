@@ -59,7 +59,7 @@ const MAX_PACKED: u32 = 2;
 /// The statuses whose `Retry-After` and body are passed on to the caller.
 const DECLINED: [StatusCode; 3] =
     [StatusCode::BAD_REQUEST, StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE];
-/// The maximum number of bytes that are kept of such a body.
+/// The maximum number of bytes that are kept of the body of a [`DECLINED`] response.
 const MAX_DECLINED: usize = 4_096;
 /// This provider of a feed explains its errors only to clients that ask for JSON.
 const ABUSEIPDB: &str = "api.abuseipdb.com";
@@ -109,7 +109,7 @@ pub struct Version {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fetched {
-    /// The file, uncompressed.
+    /// The downloaded file, decompressed.
     File {
         bytes: Vec<u8>,
         /// The version to pass with the next request.
@@ -143,7 +143,7 @@ pub enum Reason {
         address: IpAddr,
         what: &'static str,
     },
-    /// The URL has no TLS, so the file could be changed on the way.
+    /// The URL has no TLS, so the file could be modified in transit.
     #[error("it must begin with https://; only from networks in outside.allow files may come in clear")]
     InClear,
     /// The CA certificates cannot be read.
@@ -280,12 +280,12 @@ impl Fetcher {
                 return Ok(Fetched::Unchanged);
             } else if let Some(location) = location {
                 let location = String::from_utf8_lossy(location.as_bytes());
-                target = target.led_to(&location).ok_or_else(|| Reason::Redirect(shown(&location)))?;
+                target = target.redirect_target(&location).ok_or_else(|| Reason::Redirect(shown(&location)))?;
             } else if status == StatusCode::OK {
                 let [etag, modified] =
                     [header::ETAG, header::LAST_MODIFIED].map(|name| text(response.headers(), &name));
                 let packed = read(response, wanted.max_bytes).await?;
-                let bytes = unpack_aside(packed, wanted.max_bytes).await?;
+                let bytes = unpack_on_blocking_thread(packed, wanted.max_bytes).await?;
                 return Ok(Fetched::File { bytes, version: Version { etag, modified } });
             } else if DECLINED.contains(&status) {
                 let retry_after = text(response.headers(), &header::RETRY_AFTER);
@@ -320,7 +320,7 @@ impl Fetcher {
         self.outside.allow.iter().any(|network| network.contains(&address))
     }
 
-    /// What a special address is for; `None`: it is public.
+    /// The purpose of a special-use address; `None` if the address is public.
     fn special_use(&self, address: IpAddr) -> Option<&'static str> {
         if self.is_allowed(address) {
             return None;
@@ -445,7 +445,7 @@ impl Target {
     }
 
     /// The target of a redirect; `None` unless it stays on the same host and keeps TLS.
-    fn led_to(&self, location: &str) -> Option<Self> {
+    fn redirect_target(&self, location: &str) -> Option<Self> {
         let scheme = self.uri.scheme_str()?;
         let authority = self.uri.authority()?;
         let folder = || self.uri.path().rsplit_once('/').map_or("", |(folder, _)| folder);
@@ -465,8 +465,8 @@ pub fn is_url(text: &str) -> bool {
     Target::parse(&text.replace(['{', '}'], "")).is_some()
 }
 
-/// A URL without its secrets: the part behind the question mark is often a key, the part before an
-/// `@` a password.
+/// Removes the secrets from a URL: the query often contains a key, and the part before an `@` a
+/// password.
 fn shown(url: &str) -> String {
     let url = url.split(['?', '#']).next().unwrap_or_default();
     let secret = url.find("://").zip(url.rfind('@')).filter(|(scheme, at)| scheme < at);
@@ -494,7 +494,7 @@ async fn read(response: Response<Incoming>, max_bytes: usize) -> Result<Vec<u8>,
 }
 
 /// Runs [`unpack`] on a thread that may block.
-async fn unpack_aside(packed: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
+async fn unpack_on_blocking_thread(packed: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let unpacked = tokio::task::spawn_blocking(move || unpack(packed, max_bytes)).await;
     unpacked.map_err(|error| Reason::Packed(std::io::Error::other(error)))?
 }

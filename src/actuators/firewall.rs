@@ -60,10 +60,12 @@ pub(super) use links::{Link, links};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The longest provisional block. By its end the cluster has decided, or the sensor decides again.
+/// The maximum duration of a provisional block. By then the cluster has decided, or the sensor
+/// decides again.
 pub const PROVISIONAL_LONGEST: Duration = Duration::from_secs(600);
 
-/// The longest probe. It is short, so that nothing is left when a test is killed halfway.
+/// The maximum duration of a self-test's probe. It is short, so that nothing is left when a test is
+/// killed halfway.
 pub const PROBE_LONGEST: Duration = Duration::from_secs(30);
 
 /// The name of a set in the kernel.
@@ -234,26 +236,27 @@ pub enum Refusal {
 /// What [`Firewall::apply`] did.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
-    /// Elements that are new.
+    /// The number of added elements.
     pub added: usize,
-    /// Elements with a new end.
+    /// The number of elements with a new expiry.
     pub renewed: usize,
-    /// Elements that are gone. Before the first convergence also some that were never there.
+    /// The number of removed elements. Before the first convergence, it includes some that were
+    /// never in the kernel.
     pub removed: usize,
     /// The requested elements that were refused. The list is never longer than the request.
     pub refused: Vec<Refused>,
-    /// If [`TableState::Rebuilt`], converge at once.
+    /// The state of the table. After [`TableState::Rebuilt`], the caller must converge at once.
     pub table: TableState,
 }
 
 /// What [`Firewall::converge`] found different and repaired.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drift {
-    /// Elements that were missing.
+    /// The number of elements that were missing.
     pub added: usize,
-    /// Elements with a wrong end.
+    /// The number of elements that had a wrong expiry.
     pub renewed: usize,
-    /// Elements that did not belong there.
+    /// The number of surplus elements.
     pub removed: usize,
     /// The elements that do not fit into their set. The list is never longer than the request.
     pub refused: Vec<Refused>,
@@ -273,8 +276,8 @@ impl Drift {
     }
 }
 
-/// Drops by one set: by the drop rules since the table was made, and by the fast path since it was
-/// opened.
+/// The drops caused by one set. They include those of nftables since the table was created, and
+/// those of the fast path since it was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DropCount {
     /// The set's name in the kernel.
@@ -371,7 +374,8 @@ impl Firewall {
         }
     }
 
-    /// Applies changes to the kernel, many in a transaction. The hot path: a few microseconds each.
+    /// Applies changes to the kernel, batched into transactions. This is the hot path: each change
+    /// takes a few microseconds.
     pub fn apply(&mut self, changes: &[Change], now: Timestamp) -> Result<Applied, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(Applied {
@@ -407,7 +411,7 @@ impl Firewall {
         }
     }
 
-    /// Puts another layout of the same table in force. Elements and counts stay.
+    /// Applies a new layout to the same table, and keeps its elements and counters.
     pub fn relayout(&mut self, layout: Layout) -> Result<TableState, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(TableState::Intact),
@@ -415,9 +419,8 @@ impl Firewall {
         }
     }
 
-    /// Drops these ranges of addresses for their country, and no others; they neither overlap nor
-    /// touch, and are loaded by [`Firewall::step_countries`]. Allowed and registered addresses
-    /// pass.
+    /// Sets the address ranges that are blocked by country. They must neither overlap nor touch,
+    /// and are loaded by [`Firewall::step_countries`]. Allowlisted and registered addresses pass.
     pub fn set_countries(&mut self, ranges: impl Iterator<Item = (IpAddr, IpAddr)>) {
         match &mut self.state {
             State::Watching(_) => {}
@@ -425,8 +428,8 @@ impl Firewall {
         }
     }
 
-    /// Holds the networks of these countries for the rules of customers, and no others. They are
-    /// loaded by [`Firewall::step_countries`]; a customer's countries apply once all are there.
+    /// Sets the networks of the countries that customers' rules name. They are loaded by
+    /// [`Firewall::step_countries`]; a customer's countries apply once all of them are loaded.
     pub fn set_customer_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(()),
@@ -443,7 +446,7 @@ impl Firewall {
         }
     }
 
-    /// What the drop rules dropped, in the order of decision; nothing while watching.
+    /// The counters of the drop rules, in rule order; empty in watch-only mode.
     pub fn drops(&mut self) -> Result<Vec<DropCount>, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(Vec::new()),
@@ -457,8 +460,8 @@ impl Firewall {
         Kernel::take_out(layout)
     }
 
-    /// How full the sets of single addresses are, as far as this process knows; nothing while
-    /// watching.
+    /// The fill levels of the sets of single addresses, as far as this process knows; empty in
+    /// watch-only mode.
     pub fn fills(&mut self, now: Timestamp) -> Vec<SetFill> {
         match &mut self.state {
             State::Watching(_) => Vec::new(),
@@ -507,12 +510,12 @@ pub fn suited(layout: Layout, watched: &[String]) -> Result<Layout, FirewallErro
 /// What a firewall of this process could do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Capability {
-    /// Blocks would reach the kernel.
+    /// The firewall could enforce blocks.
     Enforces {
         /// The version of `nft`.
         nft: String,
     },
-    /// Nothing could be dropped.
+    /// The firewall could only watch.
     Watches(WatchReason),
 }
 

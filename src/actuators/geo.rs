@@ -22,7 +22,7 @@ pub const DEFAULT_URL: &str = "https://download.db-ip.com/free/dbip-country-lite
 /// The settings for countries in the start-up configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GeoConfig {
-    /// The database until the cluster chooses one; `None`: the installed one.
+    /// The database to use until the cluster chooses one; `None` means the installed one.
     pub database: Option<PathBuf>,
     /// The URL of a newer database; `{month}` stands for year and month.
     pub url: String,
@@ -40,12 +40,12 @@ pub struct Database {
     pub file: SharedFile,
 }
 
-/// What this host uses now.
+/// The database that this host uses now, and any problem with it.
 #[derive(Clone, Default)]
 pub struct InUse {
-    /// The database; `None`: no country is known.
+    /// `None` if no database is loaded, so that no address has a country.
     pub database: Option<Arc<Database>>,
-    /// Why the database in use is not the intended one, as a text for people; empty if it is.
+    /// A human-readable reason why the intended database is not in use; empty if it is.
     pub problem: String,
 }
 
@@ -59,7 +59,7 @@ impl Geo {
         self.0.borrow().database.as_ref().and_then(|database| database.countries.of(address))
     }
 
-    /// What is in use now.
+    /// The current database and problem.
     pub fn now(&self) -> InUse {
         self.0.borrow().clone()
     }

@@ -32,7 +32,8 @@ const MAX_ADDRESSES: usize = 32;
 /// One cache serves the whole process, like the system's resolver behind it.
 static CACHE: Mutex<Cache> = Mutex::new(Cache(BTreeMap::new()));
 
-/// The addresses of a name, in the resolver's order; at least one. An address stands for itself.
+/// Resolves a name to at least one address, in the resolver's order. An IP address resolves to
+/// itself.
 pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     if let Ok(address) = name.parse::<IpAddr>() {
         return Ok(vec![address.to_canonical()]);
@@ -42,20 +43,20 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     match cached {
         Cached::Fresh(addresses) => Ok(addresses),
         // The task goes on after the timeout, so that a slow answer reaches the cache.
-        Cached::Stale(addresses) => match timeout(REFRESH_TIMEOUT, tokio::spawn(ask(name))).await {
+        Cached::Stale(addresses) => match timeout(REFRESH_TIMEOUT, tokio::spawn(lookup_and_cache(name))).await {
             Ok(Ok(Ok(newer))) => Ok(newer),
             Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(addresses),
         },
-        Cached::Nothing => ask(name).await,
+        Cached::Nothing => lookup_and_cache(name).await,
     }
 }
 
-/// Has every name resolved again at its next use.
+/// Marks all cached names as stale, so that each is resolved again at its next use.
 pub fn expire() {
     cache().expire();
 }
 
-async fn ask(name: String) -> io::Result<Vec<IpAddr>> {
+async fn lookup_and_cache(name: String) -> io::Result<Vec<IpAddr>> {
     let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
     let addresses: Vec<_> = found.map(|found| found.ip().to_canonical()).take(MAX_ADDRESSES).collect();
     if addresses.is_empty() {

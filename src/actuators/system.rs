@@ -1,5 +1,5 @@
-//! What the process asks of its system: priorities of threads, memory, the time, random bytes,
-//! signals, the kernel's release.
+//! Access to the operating system: thread priorities, memory, the time, random bytes, signals and
+//! the kernel's release.
 
 #![expect(
     clippy::disallowed_methods,
@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Niceness of background threads: beside a busy thread they get a third of its time.
+/// Niceness of background threads. Next to a busy thread, they get a third as much CPU time.
 const NICE: i32 = 5;
 
 /// Niceness of threads that race against attackers; they sleep most of the time. On a busy machine
@@ -39,7 +39,7 @@ pub fn raise_priority() {
 /// so a short-lived thread is used.
 pub fn return_free_memory() {
     let allocate = || drop(std::hint::black_box(Box::new(0_u8)));
-    // Without a thread, the memory stays until the next call.
+    // If the thread cannot be spawned, the memory stays allocated until the next call.
     let _ = std::thread::Builder::new().name("free memory".to_owned()).spawn(allocate);
 }
 

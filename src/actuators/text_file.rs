@@ -12,12 +12,12 @@ pub use user_text::{decode, stream};
 const LARGEST: u64 = 16 << 20;
 const PEM_START: &str = "-----BEGIN";
 
-/// The text of a file, with line feeds.
+/// Reads a text file, and normalises its line ends to line feeds.
 pub fn read(path: &Path) -> io::Result<String> {
     Ok(decode(&bytes_of(File::open(path)?)?).whole()?.into_owned())
 }
 
-/// Like [`read`], for a file that may be compressed with gzip.
+/// Reads a text file that may be compressed with gzip.
 pub fn read_unpacked(path: &Path) -> io::Result<String> {
     let mut file = BufReader::new(File::open(path)?);
     let bytes = if file.fill_buf()?.starts_with(b"\x1f\x8b") {
@@ -29,8 +29,8 @@ pub fn read_unpacked(path: &Path) -> io::Result<String> {
     Ok(decode(&bytes).whole()?.into_owned())
 }
 
-/// A file in PEM, also one that was pasted or joined from several: without the byte-order marks of
-/// its parts and the blanks around its lines, and with each block on lines of its own.
+/// Reads a PEM file, which may have been pasted or concatenated from several. Removes byte-order
+/// marks and the blanks around lines, and puts each block on lines of its own.
 pub fn read_pem(path: &Path) -> io::Result<String> {
     pem_text(&bytes_of(File::open(path)?)?)
 }

@@ -28,10 +28,10 @@ use super::firewall::DeviceName;
 use program::Program;
 use serde::{Deserialize, Serialize};
 
-/// Why an address is held; each reason has an end of its own.
+/// Why an address is dropped (held). Each reason has its own expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reason {
-    /// A person denied it.
+    /// The address is on the denylist.
     Denied,
     /// The cluster blocked it.
     Blocked,
@@ -54,9 +54,8 @@ pub enum Scope {
 pub struct Hold {
     pub address: IpAddr,
     pub reason: Reason,
-    /// What is dropped.
     pub scope: Scope,
-    /// For how long; `None` is permanent.
+    /// How long the address is dropped; `None` is permanent.
     pub lasts: Option<Duration>,
 }
 
@@ -66,7 +65,7 @@ pub enum Networks {
     /// Networks that pass, whatever else is held. They do not overlap, and all of them must fit
     /// into the map.
     Allowed,
-    /// Dropped.
+    /// Networks that are dropped.
     Denied,
 }
 
@@ -89,11 +88,11 @@ pub enum Verdict {
 /// How a device runs the program.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attachment {
-    /// In its driver.
+    /// The program runs in the device's driver.
     Native,
-    /// In the kernel's generic code, because the driver refuses the program.
+    /// The program runs in the kernel's generic code, because the driver refuses it.
     Generic,
-    /// Not at all.
+    /// The program could not be attached.
     Refused {
         /// The kernel's error message.
         reason: String,
@@ -111,7 +110,7 @@ pub enum FastPathState {
     },
     /// The program is in the kernel.
     Loaded {
-        /// What became of each device.
+        /// How the program is attached to each device.
         devices: Vec<(DeviceName, Attachment)>,
         /// The number of addresses and networks that did not fit into the maps. nftables alone
         /// drops them.
@@ -212,33 +211,33 @@ impl FastPath {
     /// Attaches the program to these devices and detaches it from all others. Existing attachments
     /// stay.
     pub fn attach(&mut self, devices: &[DeviceName]) {
-        self.act(|program| program.attach(devices));
+        self.run_or_unload(|program| program.attach(devices));
     }
 
     /// Closes these ports, and no others, to addresses that are blocked for a reason with
     /// [`Scope::ClosedPorts`].
     pub fn close_ports(&mut self, ports: &[(Reason, &[PortRange])]) {
-        self.act(|program| program.close_ports(ports));
+        self.run_or_unload(|program| program.close_ports(ports));
     }
 
     /// Drops what an address sends from now on.
     pub fn hold(&mut self, hold: Hold) {
-        self.act(|program| program.hold(hold));
+        self.run_or_unload(|program| program.hold(hold));
     }
 
-    /// Forgets one reason to hold an address.
+    /// Removes one reason for dropping an address.
     pub fn release(&mut self, address: IpAddr, reason: Reason) {
-        self.act(|program| program.release(address, reason));
+        self.run_or_unload(|program| program.release(address, reason));
     }
 
-    /// Holds these addresses and no others.
+    /// Replaces all dropped addresses with these.
     pub fn converge(&mut self, holds: impl Iterator<Item = Hold>) {
-        self.act(|program| program.converge(holds));
+        self.run_or_unload(|program| program.converge(holds));
     }
 
-    /// Makes a list hold these networks and no others.
+    /// Replaces the networks of a list.
     pub fn set_networks(&mut self, list: Networks, networks: BTreeSet<IpNet>) {
-        self.act(|program| program.set_networks(list, networks));
+        self.run_or_unload(|program| program.set_networks(list, networks));
     }
 
     /// Packets of one family that were dropped since the program was loaded: for a reason, or
@@ -261,7 +260,7 @@ impl FastPath {
 
     /// Runs an action on the program, and removes the program if it fails. Dropping too much would
     /// be worse than dropping nothing here.
-    fn act(&mut self, action: impl FnOnce(&mut Program) -> Result<(), Failure>) {
+    fn run_or_unload(&mut self, action: impl FnOnce(&mut Program) -> Result<(), Failure>) {
         if let State::Loaded(program) = &mut self.state
             && let Err(failure) = action(program)
         {

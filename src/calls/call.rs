@@ -39,9 +39,9 @@ pub(crate) struct Call {
     pub(crate) active: Timestamp,
     /// The resource pressure on the server while the call had audio; `None` if that is not known.
     pub(crate) pressure: Option<ResourcePressure>,
-    /// Whether audio of the system's other calls has arrived bad meanwhile.
+    /// Whether other calls of the system received bad audio during this call.
     pub(crate) has_troubled_neighbours: bool,
-    /// Whether the store has a first record of the call.
+    /// Whether the store has a preliminary record of the call.
     pub(crate) is_announced: bool,
     /// Whether the last reading found that the audio bypasses the system.
     pub(crate) is_bypassed: bool,
@@ -69,7 +69,8 @@ impl Call {
         }
     }
 
-    /// How likely the system's INVITE to `account` continues this call; `None`: it does not.
+    /// Scores how likely it is that the system's INVITE to `account` continues this call; `None` if
+    /// it does not.
     pub(crate) fn likeness(&self, invite: &Signal, account: &str) -> Option<impl Ord + use<>> {
         let first = self.legs.first().filter(|first| first.is_inbound && first.ended.is_none())?;
         let is_passed_on = self.legs.iter().skip(1).any(|leg| leg.ended.is_none());
@@ -91,7 +92,7 @@ impl Call {
     /// sensor holds back an unknown source's INVITE until the system has accepted it.
     pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
         let is_related = || {
-            // A report can be faster than the wire, also for a call that is forwarded.
+            // A HEP report can arrive before the captured packet, also for a forwarded call.
             self.legs
                 .iter()
                 .any(|leg| leg.call_id == invite.call_id || leg.hop.transport == Transport::Reported)
@@ -106,7 +107,8 @@ impl Call {
             && is_related()
     }
 
-    /// Adds the leg that this message opens. The caller's is the first, also if it comes late.
+    /// Adds the leg that this message opens. The caller's leg is always first, even if it arrives
+    /// late.
     pub(crate) fn add(&mut self, leg: Leg, first: &Signal) {
         if self.has_overtaken(first) {
             let legs = Vec::from_iter([leg].into_iter().chain(self.legs.drain(..)));
@@ -128,7 +130,7 @@ impl Call {
     pub(crate) fn is_over(&self, now: Timestamp) -> bool {
         let has_caller_gone = self.legs.first().is_some_and(|first| first.ended.is_some());
         self.legs.iter().all(|leg| match leg.ended {
-            // A person may have to type the password.
+            // After a challenge, a user may need time to type the password.
             Some((at, _)) => (if leg.is_challenged() { TIMEOUTS[0] } else { AFTERMATH }) <= now.since(at),
             None if leg.answered.is_some() && self.is_bypassed => now.since(self.active) >= BYPASSED_TIMEOUT,
             None if leg.answered.is_some() => TIMEOUTS[2] <= now.since(self.active),
@@ -216,7 +218,8 @@ impl Call {
         })
     }
 
-    /// The record of a call that goes on at `now`; `None`: nothing more will be seen of it.
+    /// Builds the call's record. `now` is the current time for an ongoing call, and `None` for the
+    /// final record.
     pub(crate) fn record(&self, now: Option<Timestamp>) -> CallRecord {
         let Some(first) = self.legs.first() else { return CallRecord::default() };
         let until = now.unwrap_or(self.active);
@@ -236,7 +239,8 @@ impl Call {
         let (blame, finding) = blame::find(self).unzip();
         let one_way = finding.as_ref().is_some_and(|call_finding| is_one_way(&call_finding.code));
         let mos = match &finding {
-            // Such a call is no conversation, however well its one direction sounds.
+            // A call with one-way or no audio is not a conversation, however good one direction
+            // sounds.
             Some(call_finding) if one_way || call_finding.code == CallFindingCode::NoAudio => Some(1.0),
             Some(_) => self.mos(),
             // The good beginning of streams that have stopped says nothing about the rest.

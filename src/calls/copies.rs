@@ -36,7 +36,8 @@ pub struct Part<Bytes = Vec<u8>> {
     pub bytes: Bytes,
 }
 
-/// A time whose calls lie only on a host that a server has left, in microseconds since 1970.
+/// A period whose calls are stored only on a host that the server has left. Times are microseconds
+/// since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingCalls {
     pub host: HostId,
@@ -44,7 +45,7 @@ pub struct MissingCalls {
     pub since: u64,
     /// When the server left.
     pub until: u64,
-    /// When the oldest call began that went on at the last copy; 0 if none did.
+    /// The start of the oldest call that was in progress at the last copy; 0 if there was none.
     pub open_since: u64,
 }
 
@@ -71,8 +72,8 @@ impl Store {
         }
     }
 
-    /// The parts that another store lacks, the newest first, as far as they fit into `room`. An
-    /// index comes after its blocks, so that it names nothing that is missing.
+    /// The parts that another store lacks, newest first, up to `room` bytes. An index is sent after
+    /// its blocks, so that it never refers to missing data.
     pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
         let Some(files) = self.folders.get(folder) else { return Ok(Vec::new()) };
         let theirs = BTreeMap::from_iter(held.segments.iter().copied());
@@ -96,7 +97,7 @@ impl Store {
         Ok(parts)
     }
 
-    /// Adds another store's parts. One that does not continue its file is left out.
+    /// Appends another store's parts. A part that does not continue its file is skipped.
     pub fn take_parts(&mut self, folder: &Folder, parts: &[Part]) -> io::Result<()> {
         for Part { place: (start, is_index, offset), bytes } in parts {
             let files = self.files(folder);
@@ -136,7 +137,7 @@ impl Store {
         files.save_losses()
     }
 
-    /// Records the calls that went on at the last copy from a lost host as cut.
+    /// Records as cut off the calls that were in progress at the last copy from a lost host.
     pub fn cut(
         &mut self,
         folder: &Folder,

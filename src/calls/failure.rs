@@ -1,4 +1,4 @@
-//! What went wrong with the legs of a call, and what that makes of the call.
+//! Finds what went wrong with the legs of a call, and whether the call as a whole has failed.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::call::Call;
 use crate::leg::Leg;
 use crate::{second, explanations};
 
-/// A peer that is there responds within this time.
+/// A reachable peer responds within this time.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Finds why a call has failed. `now` is `None` if nothing more will be seen of the call.
@@ -37,7 +37,8 @@ pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp
         CallFailure { code, leg: index, by_peer: !leg.is_inbound, status }
     };
     let called = || legs().filter(|(_, leg)| !leg.is_inbound);
-    // A refusal is of no concern while another leg rings or talks, or if the system has its own reason.
+    // A refusal does not matter while another leg is ringing or answered, or if the system has its
+    // own reason.
     let is_cause = called().all(|(_, leg)| is_mute(leg) || is_refused(leg))
         && (!is_refused(first) || ender != Some(&CallEnder::Server));
     let refused =
@@ -64,8 +65,8 @@ pub(crate) fn is_failed(call: &CallRecord) -> bool {
         || (call.failure.is_some() && !has_callee)
 }
 
-/// The record of a call whose server has gone to another host while it lasted. `until` is the last
-/// time at which it is known to have gone on, if that is later than its record.
+/// Marks a call as cut off because its server moved to another host. `until` is the last time at
+/// which the call was known to be in progress, if that is later than its record.
 pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord {
     if call.state != CallState::Unknown {
         return call;

@@ -12,13 +12,15 @@ use crate::rating::STRETCH;
 use crate::timeline::MIN_PACKETS;
 use crate::{failure, micros};
 
-/// The digits of an id that are the milliseconds since 1970, and all its digits.
+/// The number of leading digits of an id that encode the milliseconds since 1970, and its total
+/// number of digits.
 const TIME_DIGITS: usize = 11;
 const ID_DIGITS: usize = 16;
 /// A number of this length may have been typed with another prefix than it was dialled.
 const FULL_NUMBER: usize = 7;
 
-/// What a call adds to the statistics of its system, which has no side, or of one of its peers.
+/// A call's contribution to the statistics of one of its peers, or of its system if the side is
+/// `None`.
 pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
 
 pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
@@ -61,7 +63,7 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
     [(None, "", point(call.blame.is_some(), call.mos))].into_iter().chain(peers).collect()
 }
 
-/// How the audio of a leg's peer has sounded; `None` if little has come, or it has stopped.
+/// The MOS of the audio from a leg's peer; `None` if too little has arrived, or it has stopped.
 fn arriving_mos(leg: &CallLeg) -> Option<f64> {
     let has_stopped = leg.timeline.iter().any(|stretch| {
         let seconds = u64::from(stretch.until_second.saturating_sub(stretch.from_second));
@@ -71,8 +73,8 @@ fn arriving_mos(leg: &CallLeg) -> Option<f64> {
     (!has_stopped && u64::from(arrived.packets) >= MIN_PACKETS).then_some(arrived.mos)
 }
 
-/// The keys of a call. A first record has no keys that its last one could lack, and counts in no
-/// statistic.
+/// The index keys of a call. A preliminary record gets only keys that the final record will have
+/// too, and counts in no statistic.
 pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
     keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
@@ -91,7 +93,7 @@ pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     joined(&call.id, keys)
 }
 
-/// Whether these are the keys of a call's last record.
+/// Whether these are the keys of a call's final record.
 pub(crate) fn is_last(keys: &str) -> bool {
     keys.contains("\tqs")
 }
@@ -110,7 +112,7 @@ pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
     ))
 }
 
-/// The keys begin with the time of the newest message.
+/// The index keys of a batch of messages. They begin with the time of the newest message.
 pub(crate) fn keys_of_messages(messages: &[TracedMessage]) -> String {
     let keys =
         messages.iter().flat_map(|message| [format!("a{}", message.account), dialog_key(&message.call_id)]);
@@ -121,7 +123,7 @@ fn joined(first: &str, keys: BTreeSet<String>) -> String {
     keys.into_iter().fold(format!("{first}\t"), |line, key| line + &key.replace(['\t', '\n'], " ") + "\t")
 }
 
-/// A filter in the terms of keys.
+/// A search filter, translated into index keys.
 pub(crate) struct Wanted<'a> {
     pub(crate) filter: &'a CallFilter,
     number: Option<String>,
@@ -134,7 +136,7 @@ impl<'a> Wanted<'a> {
         Self { filter, number: filter.number.as_deref().map(digits), dialog }
     }
 
-    /// A text that the keys of all wanted calls have.
+    /// A substring that the keys of all matching calls contain.
     pub(crate) fn needle(&self) -> String {
         let CallFilter { call, account, failed, bad, .. } = self.filter;
         let flag = if *bad {
@@ -173,7 +175,7 @@ impl<'a> Wanted<'a> {
     }
 }
 
-/// A number as people write it, without its punctuation and its leading zeros.
+/// Strips the punctuation and leading zeros from a typed telephone number.
 fn digits(typed: &str) -> String {
     let digits = typed.replace("(0)", "").replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");
     match digits.len() {

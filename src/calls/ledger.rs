@@ -1,4 +1,5 @@
-//! The open calls of one telephone system: gives each message its leg, and each leg its call.
+//! The open calls of one telephone system. Assigns each message to its leg, and each leg to its
+//! call.
 //!
 //! The main type is [`Ledger`]. Its open legs are bounded, for each system and for the whole host.
 
@@ -27,9 +28,10 @@ const MAX_OPEN_LEGS: usize = 12_288;
 const MAX_LEGS_OF_A_HOST: usize = 2 * MAX_OPEN_LEGS;
 /// The number of newest calls that are searched for a new leg's caller.
 const MAX_CANDIDATES: usize = 2_048;
-/// A call that lasts this long gets a first record, which outlives a crash of the host.
+/// A call that lasts this long gets a preliminary record, which survives a crash of the host.
 const ANNOUNCED_AFTER: Duration = Duration::from_secs(10);
-/// Two sensors may see one message. A retransmission comes later than this.
+/// Equal messages within this time are one message that two sensors saw. A retransmission comes
+/// later.
 const SAME_WITHIN: Duration = Duration::from_millis(150);
 /// The maximum number of messages that are remembered to recognise such duplicates.
 const MAX_RECENT: usize = 4_096;
@@ -40,10 +42,10 @@ const RECENT_FOR: Duration = Duration::from_secs(3);
 pub struct PendingRecords {
     /// The calls that are over.
     pub ended: Vec<CallRecord>,
-    /// First records of calls that go on.
+    /// Preliminary records of calls in progress.
     pub announced: Vec<CallRecord>,
     pub of_calls: Vec<TracedMessage>,
-    /// Registrations, subscriptions and the like.
+    /// Messages outside calls, such as registrations and subscriptions.
     pub of_accounts: Vec<TracedMessage>,
 }
 
@@ -58,7 +60,7 @@ pub struct Ledger {
     last_number: u64,
     open_legs: usize,
     by_call_id: BTreeMap<String, u64>,
-    /// The checksums of the last messages, by their age and with their time.
+    /// The checksums of the latest messages with their times: in order of age, and by checksum.
     recent: (VecDeque<(u32, Timestamp)>, BTreeMap<u32, Timestamp>),
     readings: audio::Readings,
     pub(crate) diversions: Diversions,
@@ -71,7 +73,7 @@ impl Ledger {
         Self { is_assumed: true, ..Self::default() }
     }
 
-    /// Takes a message.
+    /// Processes a SIP message.
     pub fn take(&mut self, signal: Signal) {
         if self.is_repeated(&signal) {
             return;
@@ -81,7 +83,7 @@ impl Ledger {
             self.accounts.follow(&signal);
             self.is_assumed = false;
         }
-        // A phone that is sent elsewhere calls through the system again.
+        // A phone that is redirected calls through the system again.
         if !signal.diverted_to.is_empty() && self.accounts.of(signal.hop.peer, "").is_none() {
             self.diversions.take(&signal);
         }
@@ -107,7 +109,7 @@ impl Ledger {
         times.insert(sum, hop.at).is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
     }
 
-    /// Returns the account of the message's leg, if it has one.
+    /// Adds a message to its leg. Returns the leg's account, if it has one.
     fn follow(&mut self, signal: &Signal) -> Option<String> {
         let is_invite = signal.method == "INVITE";
         let opens = is_invite && signal.status.is_none() && !signal.has_to_tag;
@@ -134,8 +136,8 @@ impl Ledger {
         Some(leg.account.clone())
     }
 
-    /// The call for a new Call-ID: the one that the system passes on with it, the one with which
-    /// the system has passed it on, or else a new one.
+    /// Finds the call for a new Call-ID: the call that this leg passes on, the call that already
+    /// passes this leg on, or else a new one.
     fn open(&mut self, first: &Signal) -> u64 {
         let account = self.accounts.of(first.hop.peer, &first.to).unwrap_or(&first.to);
         let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
@@ -190,7 +192,7 @@ impl Ledger {
         self.pending_records.ended.extend(open.into_iter().map(|call| failure::cut(call, None)));
     }
 
-    /// When the oldest call began that has a first record, and no last one yet.
+    /// The start of the oldest call that has a preliminary record but no final one yet.
     pub fn oldest_announced(&self) -> Option<Timestamp> {
         self.calls.values().filter(|call| call.is_announced).map(|call| call.began).min()
     }

@@ -14,7 +14,7 @@ use crate::timeline::Span;
 use crate::toll_fraud::Mark;
 use crate::{rounded, second};
 
-/// The maximum number of addresses for audio of each end.
+/// The maximum number of audio addresses that are kept for each end.
 const MAX_ADDRESSES: usize = 4;
 /// An answer that was sent this often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
 const UNACKNOWLEDGED: u8 = 6;
@@ -32,7 +32,8 @@ pub(crate) struct Offers {
     pub(crate) addresses: Vec<SocketAddr>,
 }
 
-/// Why an answered leg has not worked: whether by the peer, and with which status or cause.
+/// Why an answered leg failed: the code, whether the peer caused it, and the SIP status or Q.850
+/// cause.
 pub(crate) type Fault = (CallFailureCode, bool, Option<u16>);
 
 pub(crate) struct Leg {
@@ -195,7 +196,7 @@ impl Leg {
         };
     }
 
-    /// Looks for what breaks a leg that is answered.
+    /// Detects faults in an answered leg.
     fn watch(&mut self, signal: &Signal) {
         let at = signal.hop.at;
         let is_peers = !signal.hop.is_sent;
@@ -282,7 +283,8 @@ impl Leg {
         })
     }
 
-    /// The part of a time span in which the leg expects audio, and what missing packets mean in it.
+    /// The part of a time span in which the leg expects audio, and the state that missing packets
+    /// indicate there.
     pub(crate) fn expects(&self, span: Span, addresses: &[IpAddr], is_whole: bool) -> (Span, Option<AudioState>) {
         let (from, until) = span;
         let is_two_way = |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
@@ -337,8 +339,8 @@ impl Leg {
         }
     }
 
-    /// The leg as a record shows it. The span is that of its call so far, and `round_trip_ms` is
-    /// between the call's ends.
+    /// Builds the leg's part of a call record. The span is that of the call so far, and
+    /// `round_trip_ms` is between the call's ends.
     pub(crate) fn shown(&self, span: Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
         let (began, until) = span;
         let [from, to, dialled] = self.numbers.clone();

@@ -15,8 +15,8 @@ use crate::timeline::{MIN_PACKETS, ReadingContext, Span, Timeline};
 
 /// The maximum number of streams of one direction.
 const MAX_STREAMS: usize = 6;
-/// Arriving audio counts as troubled from this loss on, or from the jitter that follows. Both are
-/// well short of bad.
+/// Arriving audio counts as troubled from this loss, or from the jitter in the next constant. Both
+/// are well below the threshold for bad audio.
 const TROUBLE_PERCENT: f64 = 1.0;
 const TROUBLE_JITTER_MS: f64 = 7.5;
 
@@ -28,11 +28,13 @@ pub(crate) struct LegAudio {
     pub(crate) leaving: Timeline,
     /// The SSRC and the clock rate of the audio that the system sent last.
     sent: Option<(u32, u32)>,
-    /// The packets that the peer's last report says it has sent, and those that had arrived.
+    /// The number of packets that the peer's last report claims to have sent, and the number that
+    /// had arrived.
     claimed: Option<(u32, u64)>,
-    /// Where the peer has last both sent and received.
+    /// The last address at which the peer both sent and received (symmetric RTP).
     symmetric: Option<SocketAddr>,
-    /// The last time that audio went astray: where to, and where the peer's came from.
+    /// The last misdirected audio: the address to which it was sent, and the one from which the
+    /// peer's audio came.
     pub(crate) misdirected: Option<[SocketAddr; 2]>,
     /// The number of readings at which the audio arrived troubled, and of those at which most audio
     /// of the host did.
@@ -69,7 +71,7 @@ impl LegAudio {
         self.sent = if is_inbound { self.sent } else { Some((id.ssrc, stream.clock_rate)) };
     }
 
-    /// Takes the peer's report. A peer that reports, and sends no audio, is muted.
+    /// Processes the peer's RTCP report. A peer that sends reports but no audio is muted.
     pub(crate) fn take_report(&mut self, head: &ReportHead, is_encrypted: bool) {
         let Some(report) = self.reports.received(head, self.sent) else { return };
         self.leaving.report(report);
@@ -84,7 +86,7 @@ impl LegAudio {
         }
     }
 
-    /// Ends a reading for the arriving audio. `silence` is what missing packets mean.
+    /// Ends a reading for the inbound audio. `silence` is the state that missing packets indicate.
     pub(crate) fn end_arriving(&mut self, span: Span, silence: Option<State>) {
         self.arriving.end_reading(ReadingContext { span, silence, is_misdirected: false, source: None }, true);
         self.troubled += u32::from(self.arrives_troubled());
@@ -124,7 +126,7 @@ impl LegAudio {
         [(&self.arriving, true), (&self.leaving, false)]
     }
 
-    /// The audio as a record shows it. `round_trip_ms` is that of the whole call.
+    /// Builds the audio part of a call record. `round_trip_ms` is that of the whole call.
     pub(crate) fn shown(
         &self,
         began: Timestamp,
@@ -152,7 +154,7 @@ impl LegAudio {
     }
 }
 
-/// Whether an address is of the kind that NAT hides.
+/// Whether an address is private, and so may be behind NAT.
 const fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(other_address) => {

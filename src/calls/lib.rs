@@ -3,12 +3,12 @@
 //!
 //! A [`Ledger`] takes the SIP messages and the counted audio of one telephone system, and produces
 //! the records of its calls. A [`Store`] keeps those in files, and copies their summaries.
-//! [`CapturedCalls`] feeds ledgers from a capture file, and [`TollFraudDetector`] looks for fraud in a
-//! ledger.
+//! [`CapturedCalls`] feeds ledgers from a capture file, and [`TollFraudDetector`] looks for fraud
+//! in a ledger.
 //!
 //! A *leg* is the part of a call between the system and one peer. A *reading* is one periodic
 //! sample of the RTP counters. A *stretch* is a period of one direction's audio. A long call gets a
-//! *first record* while it lasts, which its *last record* replaces.
+//! *preliminary record* while it is in progress, which its *final record* replaces.
 
 mod accounts;
 mod blame;

@@ -1,5 +1,5 @@
-//! What loss, jitter and delay cost a listener, by the E-model (ITU-T G.107). It has the one
-//! definition of bad audio.
+//! Rates the effect of loss, jitter and delay on a listener, by the E-model (ITU-T G.107). This is
+//! the only definition of bad audio.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ pub(crate) const STRETCH: Duration = Duration::from_secs(10);
 const BAD_BELOW: f64 = 41.0;
 /// A stretch with fewer packets than this weighs less, as does a shorter stretch.
 const WHOLE_PACKETS: f64 = 250.0;
-/// The longest wait of a phone's jitter buffer. Transit times are taken to be exponential.
+/// The maximum depth of a phone's jitter buffer. Transit times are assumed to be exponentially
+/// distributed.
 const BUFFER_MS: f64 = 80.0;
 /// The rating of a line without any impairment.
 const BEST_RATING: f64 = 93.2;
@@ -19,7 +20,7 @@ const BEST_RATING: f64 = 93.2;
 const GRADES: [(&str, Grade); 3] =
     [("G729", Grade(11.0, 19.0)), ("G723", Grade(15.0, 16.1)), ("GSM", Grade(20.0, 19.0))];
 
-/// The counts of some time, of one stream or of several.
+/// The packet counts over a period, of one stream or of several.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Tally {
     pub(crate) packets: u64,
@@ -47,7 +48,7 @@ impl Tally {
         (self.expected + self.duplicates).saturating_sub(self.packets)
     }
 
-    /// The degradation of these counts by themselves.
+    /// The degradation of these counts, taken as a whole stretch.
     pub(crate) fn degradation(self) -> Degradation {
         let percent = |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
         Degradation {
@@ -59,7 +60,7 @@ impl Tally {
         }
     }
 
-    /// The degradation of these counts as a part of a stretch, of which they fill this time.
+    /// The degradation of these counts when they cover only `time` of a stretch.
     pub(crate) fn degradation_in(self, time: Duration) -> Degradation {
         let weight = time.div_duration_f64(STRETCH).min(self.expected as f64 / WHOLE_PACKETS);
         Degradation { weight: weight.min(1.0), ..self.degradation() }
@@ -79,7 +80,7 @@ pub(crate) struct Degradation {
 }
 
 impl Degradation {
-    /// The packets that were seen to be lost or too late.
+    /// The percentage of packets that were lost or too late.
     pub(crate) fn missed_percent(self) -> f64 {
         (self.lost_percent + self.late_percent).min(100.0)
     }
@@ -91,7 +92,8 @@ impl Degradation {
     }
 }
 
-/// How a codec sounds on a clean line, and how well it bears loss.
+/// A codec's E-model parameters: its impairment without loss (`Ie`), and its robustness against
+/// loss (`Bpl`).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Grade(f64, f64);
 
@@ -125,7 +127,7 @@ impl Grade {
     }
 }
 
-/// The usual straight lines for `Id`, by Cole and Rosenbluth.
+/// The delay impairment `Id`, by the piecewise linear approximation of Cole and Rosenbluth.
 pub(crate) fn cost_of_delay(round_trip_ms: f64) -> f64 {
     let delay_ms = round_trip_ms / 2.0;
     0.024 * delay_ms + 0.11 * (delay_ms - 177.3).max(0.0)

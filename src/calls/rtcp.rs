@@ -8,10 +8,10 @@ const SENDER_REPORT: u32 = 200;
 const RECEIVER_REPORT: u32 = 201;
 /// The maximum number of sender reports of which an echo is awaited.
 const MAX_AWAITED: usize = 4;
-/// A longer round trip comes from a wrong clock.
+/// The longest plausible round trip. A longer one comes from a wrong clock.
 const MAX_ROUND_TRIP_MICROS: u64 = 5_000_000;
 
-/// The head of a packet of a capture, with its sender's SSRC, if it is a report.
+/// Reads the head of a captured RTCP report, with its sender's SSRC; `None` for any other packet.
 pub(crate) fn head(packet: &[u8], at: u64) -> Option<(u32, ReportHead)> {
     let mut words = packet.as_chunks().0.iter().map(|word| u32::from_be_bytes(*word));
     let head = ReportHead { at, words: std::array::from_fn(|_| words.next().unwrap_or(0)) };
@@ -39,7 +39,8 @@ pub(crate) struct Report {
 /// The reports on one leg.
 #[derive(Default)]
 pub(crate) struct Reports {
-    /// The middle of the NTP time in the system's last reports, and when they have left.
+    /// The middle 32 bits of the NTP timestamp in each of the system's last reports, and when it
+    /// was sent.
     awaited: VecDeque<(u32, u64)>,
     last_received: u64,
     /// The source that the last report was about, and the highest sequence number in it.
@@ -60,8 +61,8 @@ impl Reports {
         }
     }
 
-    /// `None` unless the report is new. `sent` has the SSRC and the clock rate of what the system
-    /// sends now. An encrypted block names another one.
+    /// Processes a peer's report; `None` unless it is new. `sent` has the SSRC and the clock rate
+    /// of the system's current stream. An encrypted report block appears to name another SSRC.
     pub(crate) fn received(&mut self, head: &ReportHead, sent: Option<(u32, u32)>) -> Option<Report> {
         if head.at <= self.last_received {
             return None;

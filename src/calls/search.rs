@@ -18,7 +18,7 @@ use crate::from_micros;
 use crate::index::{self, Wanted};
 use crate::store::{DAY_MICROS, Files, Folder, Kind, Losses, Store};
 
-/// The maximum number of messages of a trace, and the most bytes of their texts.
+/// The maximum number of messages in a trace, and the maximum size of their texts in bytes.
 const MAX_MESSAGES: usize = 1_000;
 const MAX_TEXT_BYTES: usize = 2 << 20;
 /// The maximum number of bytes of an unpacked block.
@@ -31,7 +31,7 @@ const SLACK_MICROS: u64 = 60_000_000;
 /// The start of a segment, and the offset and the length of one of its blocks.
 type Block = (u64, u64, u64);
 
-/// The files that a folder had at one time. Searching them holds up no writer.
+/// A snapshot of a folder's list of files. Searching them does not block the writer.
 pub struct Search {
     files: Files,
     retention: CallRetention,
@@ -90,7 +90,7 @@ impl Search {
         read.unwrap_or_default()
     }
 
-    /// Passes on the whole lines of an index that have `needle`, the oldest first.
+    /// Calls `take` for each complete line of an index that contains `needle`, oldest first.
     fn scan(&self, kind: Kind, start: u64, needle: &str, mut take: impl FnMut(Block, &str)) {
         let [path, _] = self.files.paths(kind, start);
         let index = self.unless_damaged(fs::read(path));
@@ -118,7 +118,7 @@ impl Search {
         }))
     }
 
-    /// The newest calls that a filter wants, among the stored ones and the `open` ones.
+    /// The newest calls that match a filter, among the stored ones and the `open` ones.
     pub fn calls(&self, filter: &CallFilter, open: Vec<CallRecord>) -> Vec<CallRecord> {
         let began = filter.call.as_deref().and_then(index::time_of).unwrap_or(0);
         let since_micros = filter.since_micros.max(self.horizon(Kind::Summaries)).max(began);
@@ -131,7 +131,7 @@ impl Search {
                 break;
             }
             self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
-                // The last record of a call replaces its first one.
+                // A call's final record replaces its preliminary one.
                 if let Some(id) = wanted.id(keys) {
                     found.entry(id.to_owned()).and_modify(|entry| *entry = block.max(*entry)).or_insert(block);
                 }
@@ -145,7 +145,7 @@ impl Search {
         all.into_values().rev().take(filter.limit).collect()
     }
 
-    /// The calls since this time that have a first record, and no last one.
+    /// The calls since this time that have a preliminary record but no final one.
     pub(crate) fn unended(&self, since: u64) -> Vec<CallRecord> {
         let mut found = BTreeMap::<String, Block>::new();
         for (start, _) in Vec::from_iter(self.spans(Kind::Summaries, since)).into_iter().rev() {
@@ -178,7 +178,7 @@ impl Search {
         self.messages(&[Kind::OfCalls], &keys, after, until, |message| ids.contains(&message.call_id))
     }
 
-    /// Like [`Self::messages_of_call`], for an account.
+    /// The messages of an account after this time, and whether earlier ones were left out.
     pub fn messages_of_account(&self, account: &str, after: u64) -> (Vec<TracedMessage>, bool) {
         let kinds = [Kind::OfCalls, Kind::OfAccounts];
         self.messages(&kinds, &[format!("a{account}")], after, u64::MAX, |message| {

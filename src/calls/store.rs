@@ -23,7 +23,7 @@ pub(crate) const DAY_MICROS: u64 = 24 * 3_600_000_000;
 const SEGMENT_MICROS: u64 = DAY_MICROS / 4;
 /// The time between two writes.
 const STEP_MICROS: u64 = 1_000_000;
-/// The maximum size of a segment: in bytes, and as a part of the store.
+/// The maximum size of a segment: in bytes, and as a fraction of the store.
 const SEGMENT_BYTES: u64 = 4 << 20;
 const SEGMENTS_OF_A_STORE: u64 = 32;
 /// The maximum number of records that are compressed together.
@@ -43,7 +43,7 @@ pub(crate) enum Kind {
 impl Kind {
     const ALL: [Self; 3] = [Self::Summaries, Self::OfCalls, Self::OfAccounts];
 
-    /// The kind's name in files, and how much sooner a full store drops it.
+    /// The kind's name in file names, and how much sooner a full store drops it.
     const fn facts(self) -> (&'static str, u64) {
         match self {
             Self::Summaries => ("calls", 1),
@@ -89,7 +89,7 @@ pub struct Losses {
     pub registrations_until: u64,
     /// The number of messages that were never stored.
     pub skipped: u64,
-    /// When the last of them came.
+    /// When a message was last skipped.
     pub skipped_at: u64,
     /// The periods whose calls former hosts of a server have not handed over.
     #[serde(rename = "lacks")]
@@ -225,7 +225,7 @@ impl Store {
         self.folders.entry(folder.clone()).or_insert_with(|| Files { path: path(), ..Files::default() })
     }
 
-    /// Writes records.
+    /// Appends the pending records to a folder.
     pub fn add(&mut self, folder: &Folder, pending_records: &PendingRecords, now: Timestamp) -> io::Result<()> {
         let now_micros = micros(now);
         let max_bytes = SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE);
@@ -274,8 +274,8 @@ impl Store {
         Ok(())
     }
 
-    /// Drops the oldest segments of the customer that has most, until the rest is within the limit.
-    /// So a customer with less than an equal share loses nothing.
+    /// Drops the oldest segments of the customer that uses the most space, until the store is
+    /// within its limit. So a customer with less than an equal share loses nothing.
     pub fn shrink(&mut self, now: Timestamp) -> io::Result<()> {
         let mut bytes = self.bytes();
         while self.limit < bytes {
@@ -316,7 +316,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<
     without_links.filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry)))
 }
 
-/// Opens a file, and makes it and its two folders if they are missing.
+/// Opens a file, and creates it and its two parent folders if they are missing.
 pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
     match options.mode(0o600).custom_flags(NO_LINK).open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {}

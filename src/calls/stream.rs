@@ -12,7 +12,8 @@ type LastPacket = (u64, Option<u16>, u64);
 
 /// A stream has stopped and come back if it has had no packet for this long.
 const PAUSE_MICROS: u64 = 1_000_000;
-/// No packet holds less audio, so a larger jump of the sequence is a restart.
+/// The shortest audio duration of a packet. A sequence jump larger than this rate allows is a
+/// restart.
 const SHORTEST_PACKET_MICROS: u64 = 10_000;
 const FIRST_DYNAMIC: u8 = 96;
 /// The payload types of RFC 3551 with a clock of 8 kHz.
@@ -28,7 +29,7 @@ const STATIC_TYPES: [(u8, &str); 9] = [
     (18, "G729"),
 ];
 
-/// What a stream has had between two readings.
+/// A stream's counts between two readings.
 pub(crate) struct StreamDelta {
     pub(crate) tally: Tally,
     /// Whether the stream has come back after a pause.
@@ -94,7 +95,7 @@ impl Stream {
         StreamDelta { tally, has_returned }
     }
 
-    /// The stream as a record shows it. `worst_mos` is that of its direction.
+    /// Builds the stream's part of a call record. `worst_mos` is that of its direction.
     pub(crate) fn shown(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
         let total = self.total;
         let count = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);

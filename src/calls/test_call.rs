@@ -4,7 +4,8 @@ use log_format::event::TestCall;
 
 use crate::rating::{Grade, Tally};
 
-/// Gives a call that has had an echo its MOS. The call stays within its host, so it has no delay.
+/// Computes the MOS of a test call that received an echo. The call stays within its host, so delay
+/// is ignored.
 pub fn rate_test_call(call: TestCall) -> TestCall {
     let packets = u64::from(call.echoed);
     let tally = Tally {

@@ -17,7 +17,7 @@ type Spanned<T> = (Span, T);
 
 /// The maximum number of stretches. Beyond that, the shortest harmless ones join their neighbours.
 const MAX_STRETCHES: usize = 24;
-/// The maximum number of readings, and the most reports, of the last ten seconds.
+/// The maximum numbers of readings and of reports that are kept for the last ten seconds.
 const MAX_RECENT: usize = 12;
 /// The number of readings that are not rated after a hold or a new source, since sequence numbers
 /// may jump.
@@ -50,7 +50,7 @@ impl Stretch {
         self.span.1.since(self.span.0)
     }
 
-    /// Whether people could talk, if badly.
+    /// Whether conversation was possible, even if with poor quality.
     const fn is_usable(&self) -> bool {
         matches!(self.state, State::Good | State::Bad | State::Quiet | State::Paused)
     }
@@ -61,11 +61,11 @@ impl Stretch {
 pub(crate) struct Worst {
     pub(crate) degradation: Degradation,
     pub(crate) span: Span,
-    /// For audio that leaves: the leg whose audio has arrived worst in that time, and how.
+    /// For outbound audio: the leg whose inbound audio was worst in that time, and its degradation.
     pub(crate) source: Option<(usize, Degradation)>,
 }
 
-/// What the present reading has counted.
+/// The counts of the current reading.
 #[derive(Default)]
 struct CurrentReading {
     tally: Tally,
@@ -75,10 +75,10 @@ struct CurrentReading {
     report: Option<Report>,
 }
 
-/// What is known around a direction at the end of a reading.
+/// What else is known about a direction at the end of a reading.
 pub(crate) struct ReadingContext {
     pub(crate) span: Span,
-    /// What missing packets mean; `None` before the answer.
+    /// The state that missing packets indicate; `None` before the call is answered.
     pub(crate) silence: Option<State>,
     /// Whether packets go to another address than the peer's.
     pub(crate) is_misdirected: bool,
@@ -151,7 +151,7 @@ impl Timeline {
         self.current.report = Some(report);
     }
 
-    /// Notes that the sender has chosen its present silence.
+    /// Records that the current silence is intentional.
     pub(crate) fn excuse_silence(&mut self) {
         self.restate(&State::Missing, State::Quiet);
     }
@@ -256,7 +256,7 @@ impl Timeline {
         }
     }
 
-    /// Gives the last part of the timeline another state, as far back as audio was to be heard.
+    /// Changes the state of the timeline's last part, as far back as audio was expected.
     fn mark(&mut self, marked: Span, state: State) {
         let (from, until) = marked;
         let mut begins = until;
@@ -315,14 +315,14 @@ impl Timeline {
         self.stretches.iter().find(is_around).map_or(span, |stretch| stretch.span)
     }
 
-    /// The worse of what was counted and what was reported.
+    /// The worse of the measured and the reported degradation.
     pub(crate) fn worst_degradation(&self) -> Degradation {
         let [counted, reported] = [self.worst.degradation, self.worst_reported.degradation];
         if self.grade.cost(counted) < self.grade.cost(reported) { reported } else { counted }
     }
 }
 
-/// Adds something, and forgets what is older than a stretch.
+/// Appends an entry, and drops the entries that are older than a stretch.
 fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
     let old = recent.iter().take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH).count();
     recent.drain(..old.max((recent.len() >= MAX_RECENT).into()));

@@ -34,8 +34,7 @@ use self::notes::ReportedFraud;
 use crate::Ledger;
 use crate::leg::Leg;
 
-/// The maximum number of calls that are remembered. Beyond that, the oldest one that has ended
-/// goes.
+/// The maximum number of calls that are remembered. Beyond that, the oldest ended call is dropped.
 const MAX_CALLS: usize = 4_096;
 /// The maximum number of numbers that are read in one step. The others wait for the next.
 const MAX_READINGS: usize = 200;
@@ -44,7 +43,7 @@ const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
 /// How often the engine service's filter is sent the other calls in progress.
 const SPARED_EVERY: Duration = Duration::from_secs(20);
 
-/// What the log says about a system's calls.
+/// A system's toll fraud settings, from the cluster's log.
 #[derive(Debug, Clone, Default)]
 pub struct TollPolicy {
     /// Whether fraud detection is on.
@@ -55,9 +54,9 @@ pub struct TollPolicy {
     pub is_restricted: bool,
     /// The destinations that a burst has closed.
     pub stop: Option<TollStop>,
-    /// The home that was set for the system or for its customer.
+    /// The home country that is configured for the system or for its customer.
     pub home: Option<Country>,
-    /// The home if none is set or learned.
+    /// The home country if none is configured or learned.
     pub cluster_home: Option<Country>,
     /// Further countries that count as the system's home.
     pub always: Vec<Country>,
@@ -77,27 +76,28 @@ impl TollPolicy {
     }
 }
 
-/// What is to be done after a step.
+/// The actions that the host must take after a step.
 #[derive(Debug, Default)]
 pub struct TollActions {
-    /// Whether the calls are too many right now, and their numbers are surely read correctly.
+    /// Whether the calls exceed the limits right now, and there is no doubt about how their numbers
+    /// are read.
     pub is_fraud: bool,
     /// A note for the log, which raises the alert and the mail.
     pub note: Option<NoteObserved>,
-    /// The new baseline, while the log has an older one.
+    /// The new baseline, if the log has an older one.
     pub baseline: Option<CallBaseline>,
-    /// How the system writes numbers, while the log has an older state.
+    /// The system's number format, if the log has an older one.
     pub dialling: Option<Dialling>,
-    /// The destinations that should be closed, while the log says something else.
+    /// The destinations that should be closed, if they differ from those in the log.
     pub stop: Option<TollStop>,
     /// The requests for the engine service.
     pub orders: TollOrders,
 }
 
-/// What has become of a leg's number.
+/// The detector's state for one leg's dialled number.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Mark {
-    /// The version of the plan that has read the number.
+    /// The version of the dial plan with which the number was read.
     version: u32,
     /// The number of the leg's entry in `calls`, if the call is costly.
     call: Option<u64>,
@@ -105,7 +105,7 @@ pub(crate) struct Mark {
     is_learned: bool,
 }
 
-/// Who has begun a call.
+/// The originator of a call.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Origin {
     /// The caller's address, or the system's own if no caller has begun the call.
@@ -127,7 +127,8 @@ struct TollCall {
     costly: Costly,
     charge: Charge,
     origin: Origin,
-    /// `None` if the carrier makes the call, after a redirect or a transfer.
+    /// The state for ending the call; `None` if the carrier makes it, after a redirect or a
+    /// transfer.
     ending: Option<Ending>,
 }
 
@@ -135,17 +136,17 @@ struct TollCall {
 #[derive(Default)]
 pub struct TollFraudDetector {
     reader: Reader,
-    /// The version of the plan that has read `calls`.
+    /// The version of the dial plan with which `calls` were read.
     version: u32,
     baseline: BaselineLearner,
     calls: BTreeMap<u64, TollCall>,
     /// The calls that have not ended.
     open: BTreeSet<u64>,
     last_number: u64,
-    /// Whether `calls` have changed since they were weighed.
+    /// Whether `calls` have changed since they were last compared with the baseline.
     has_changed: bool,
     excess: Option<Excess>,
-    /// When the ended calls were last looked through.
+    /// When old ended calls were last removed.
     tidied_at: Timestamp,
     /// The policy at the last step: `is_restricted`, `stop` and `dismissed_at`.
     was_restricted: bool,
@@ -194,8 +195,8 @@ impl TollFraudDetector {
         actions
     }
 
-    /// Forgets the calls that a person has seen when lifting a stop or dismissing the alert.
-    /// Returns whether any destination is open again.
+    /// Forgets the calls that an administrator has seen when lifting a stop or dismissing the
+    /// alert. Returns whether any destination is open again.
     fn forget_seen(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
         let is_wide = |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
         let is_lifted = (self.was_restricted && !policy.is_restricted)
@@ -330,7 +331,7 @@ impl TollFraudDetector {
         self.open.remove(&number);
     }
 
-    /// A call that nobody has answered has cost nothing, and is forgotten.
+    /// Closes the calls whose leg is gone. An unanswered call has cost nothing, and is forgotten.
     fn close_ended(&mut self, with_leg: &BTreeSet<u64>, now: Timestamp) {
         for number in Vec::from_iter(self.open.iter().copied()) {
             let Some(TollCall { charge, ending, .. }) = self.calls.get_mut(&number) else { continue };
@@ -479,7 +480,7 @@ fn is_to_carrier(leg: &Leg) -> bool {
     !leg.is_inbound && !leg.is_phone && leg.dialled().len() >= MIN_DIGITS
 }
 
-/// The number that the system shows in a call.
+/// The caller ID that the system presents in a call.
 fn own_number(leg: &Leg) -> &str {
     if leg.dialog.asserted.is_empty() { leg.caller() } else { &leg.dialog.asserted }
 }

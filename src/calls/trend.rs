@@ -1,4 +1,4 @@
-//! The recent calls of one telephone system: statistics for its page, and faults that last.
+//! The recent calls of one telephone system: statistics for its page, and persistent audio faults.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -20,7 +20,7 @@ const MAX_PEERS: usize = 1_024;
 const HOUR: Duration = Duration::from_secs(3_600);
 const PART: Duration = Duration::from_secs(300);
 
-/// Whether one side keeps spoiling calls.
+/// Tracks whether one side repeatedly causes bad audio.
 #[derive(Debug, Clone, Default)]
 pub struct Streak {
     /// A bit for each of the last calls that was bad.
@@ -129,7 +129,7 @@ impl Trend {
         self.0.iter_mut().filter(move |(key, _)| key.0 == side).map(|(_, recent)| &mut recent.streak)
     }
 
-    /// One peer that fails outweighs those that work.
+    /// The audio outcomes. One failing peer outweighs those that work.
     pub fn outcomes(&mut self) -> AudioOutcomes {
         let mut of = |side| {
             let outcomes = self.streaks(side).map(|streak| streak.outcome.clone());

@@ -13,8 +13,8 @@ use socket2::{Domain, Protocol, Socket, Type};
 
 use super::prng::Prng;
 
-/// How long a receiving loop waits before it looks at its stop flag again.
-pub(super) const LOOK_UP: Duration = Duration::from_millis(50);
+/// How long a receiving loop waits before it checks its stop flag again.
+pub(super) const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Receive buffer: about a second of the fastest prober. On a busy machine a smaller one would lose
 /// packets, which looks like a firewall that drops.
@@ -33,7 +33,7 @@ pub(super) fn prng() -> io::Result<Prng> {
     Ok(Prng::new(u64::from_ne_bytes(seed)))
 }
 
-/// A bound UDP socket that wakes its reader every [`LOOK_UP`].
+/// A bound UDP socket that wakes its reader every [`STOP_CHECK_INTERVAL`].
 pub(super) fn udp(listen: SocketAddr) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(listen), Type::DGRAM, Some(Protocol::UDP))?;
     if listen.is_ipv6() {
@@ -41,7 +41,7 @@ pub(super) fn udp(listen: SocketAddr) -> io::Result<UdpSocket> {
     }
     socket.set_recv_buffer_size(RECEIVE_BUFFER_BYTES)?;
     socket.bind(&listen.into())?;
-    socket.set_read_timeout(Some(LOOK_UP))?;
+    socket.set_read_timeout(Some(STOP_CHECK_INTERVAL))?;
     Ok(socket.into())
 }
 

@@ -36,25 +36,25 @@ const IP_PATHS: [&str; 4] = ["/usr/sbin/ip", "/sbin/ip", "/usr/bin/ip", "/bin/ip
 /// Distinguishes the networks of one process.
 static NETWORKS: AtomicU32 = AtomicU32::new(0);
 
-/// What could not be done with a namespace.
+/// An error in setting up or using a namespace.
 #[derive(Debug, thiserror::Error)]
 pub enum NamespaceError {
-    /// No `ip` program.
+    /// The `ip` program is not installed.
     #[error("find the `ip` program (Debian package iproute2) at any of {IP_PATHS:?}")]
     NoIp,
-    /// A name is taken.
+    /// A namespace of this name already exists.
     #[error(
         "namespace {0} exists already and was not made by this demo; if nobody uses it: ip netns del {0}"
     )]
     Taken(String),
-    /// `ip` did not run.
+    /// `ip` could not be started.
     #[error("run {command}")]
     Run {
         command: String,
         #[source]
         source: io::Error,
     },
-    /// `ip` refused.
+    /// `ip` exited with an error.
     #[error("{command}: {said}")]
     Refused {
         command: String,
@@ -82,12 +82,12 @@ pub enum DemoNamespace {
     Attacker,
     /// Where honest phones share one address.
     Office,
-    /// Holds the bridge and nothing else.
+    /// Contains only the bridge.
     Wire,
 }
 
 impl DemoNamespace {
-    /// All of them, in the order of creation.
+    /// All namespaces, in the order of creation.
     pub const ALL: [Self; 6] =
         [Self::Wire, Self::Host1, Self::Host2, Self::Host3, Self::Attacker, Self::Office];
     /// The three hosts.
@@ -328,7 +328,7 @@ impl Drop for Namespaces {
 /// What a demo that is no longer running left behind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leftovers {
-    /// Names, sorted.
+    /// The names of the namespaces, sorted.
     pub names: Vec<String>,
 }
 
@@ -351,13 +351,13 @@ impl fmt::Display for Leftovers {
 
 fn left_behind(names: Vec<String>, alive: impl Fn(u32) -> bool) -> Vec<String> {
     let mut dead: Vec<String> =
-        names.into_iter().filter(|name| maker(name).is_some_and(|pid| !alive(pid))).collect();
+        names.into_iter().filter(|name| creator_pid(name).is_some_and(|pid| !alive(pid))).collect();
     dead.sort();
     dead
 }
 
-/// The process id in a name of ours.
-fn maker(name: &str) -> Option<u32> {
+/// The process id in the name of a demo's namespace.
+fn creator_pid(name: &str) -> Option<u32> {
     let (made_by, namespace) = name.strip_prefix(PREFIX)?.split_once('-')?;
     DemoNamespace::ALL.iter().find(|known| known.name() == namespace)?;
     made_by.split('.').next()?.parse().ok()
@@ -393,7 +393,7 @@ fn address_line(address: IpAddr) -> String {
     }
 }
 
-/// Runs to the end with `input` as standard input.
+/// Runs a command to completion, with `input` as its standard input.
 fn run(command: &mut Command, input: &str) -> Result<(), NamespaceError> {
     let text = format!("{command:?}").replace('"', "");
     let ran = |source| NamespaceError::Run { command: text.clone(), source };
@@ -416,10 +416,10 @@ mod tests {
     #[test]
     fn names_carry_the_process_and_the_place() {
         assert_eq!(stem(42, 0) + DemoNamespace::Host1.name(), "palisade-demo-42-host1");
-        assert_eq!(maker("palisade-demo-42-host1"), Some(42));
-        assert_eq!(maker(&(stem(42, 3) + "wire")), Some(42));
+        assert_eq!(creator_pid("palisade-demo-42-host1"), Some(42));
+        assert_eq!(creator_pid(&(stem(42, 3) + "wire")), Some(42));
         for stranger in ["palisade-demo-42-kitchen", "palisade-demo-x-host1", "docker", "palisade-demo-42"] {
-            assert_eq!(maker(stranger), None, "{stranger}");
+            assert_eq!(creator_pid(stranger), None, "{stranger}");
         }
     }
 

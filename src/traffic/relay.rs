@@ -22,16 +22,17 @@ use std::time::Duration;
 
 use super::stop::Stop;
 
-/// Connections carried at once: a few browsers with an event stream each. More are closed at once.
+/// The maximum number of simultaneous connections: a few browsers with an event stream each.
+/// Further ones are closed immediately.
 const CONNECTIONS: usize = 64;
 /// Bytes moved at a time.
 const CHUNK_BYTES: usize = 16 << 10;
-/// How long a copying thread waits before it looks at the stop flag again.
-const LOOK_UP: Duration = Duration::from_millis(200);
+/// How long a copying thread waits before it checks the stop flag again.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The timeout for a connection inside the machine.
 const CONNECT: Duration = Duration::from_secs(2);
 
-/// What the relay could not do.
+/// An error of the relay.
 #[derive(Debug, thiserror::Error)]
 pub enum RelayError {
     /// The unix socket could not be bound.
@@ -74,9 +75,9 @@ pub fn inner(path: &Path, target: SocketAddr, stop: &Stop) -> Result<(), RelayEr
     served
 }
 
-/// One side of a carried connection.
+/// One side of a relayed connection.
 trait Side: Read + Write + Send + Sized + 'static {
-    fn again(&self) -> io::Result<Self>;
+    fn duplicate(&self) -> io::Result<Self>;
     fn close(&self, how: Shutdown) -> io::Result<()>;
     fn prepare(&self) -> io::Result<()>;
 }
@@ -84,7 +85,7 @@ trait Side: Read + Write + Send + Sized + 'static {
 macro_rules! side {
     ($stream:ty) => {
         impl Side for $stream {
-            fn again(&self) -> io::Result<Self> {
+            fn duplicate(&self) -> io::Result<Self> {
                 self.try_clone()
             }
 
@@ -94,7 +95,7 @@ macro_rules! side {
 
             fn prepare(&self) -> io::Result<()> {
                 self.set_nonblocking(false)?;
-                self.set_read_timeout(Some(LOOK_UP))
+                self.set_read_timeout(Some(STOP_CHECK_INTERVAL))
             }
         }
     };
@@ -126,7 +127,7 @@ fn serve<A: Side, B: Side>(
         let open = Arc::clone(&open);
         let stop = stop.clone();
         thread::spawn(move || {
-            // A far side that is not there closes this connection; the browser tries again.
+            // If the far side is unreachable, this connection is closed and the browser retries.
             let _carried = connect().and_then(|far| carry(&near, &far, &stop));
             open.fetch_sub(1, Ordering::SeqCst);
         });
@@ -138,12 +139,12 @@ fn serve<A: Side, B: Side>(
 fn carry(near: &impl Side, far: &impl Side, stop: &Stop) -> io::Result<()> {
     near.prepare()?;
     far.prepare()?;
-    let mut back_from = far.again()?;
-    let mut back_to = near.again()?;
+    let mut back_from = far.duplicate()?;
+    let mut back_to = near.duplicate()?;
     let back_stop = stop.clone();
     let back = thread::spawn(move || copy(&mut back_from, &mut back_to, &back_stop));
-    let mut from = near.again()?;
-    let mut to = far.again()?;
+    let mut from = near.duplicate()?;
+    let mut to = far.duplicate()?;
     let there = copy(&mut from, &mut to, stop);
     let back = back.join().unwrap_or(Ok(()));
     there.and(back)

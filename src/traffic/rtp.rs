@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The audio of one packet.
+/// The audio duration of one packet.
 pub(super) const PACKET_TIME: Duration = Duration::from_millis(20);
 /// The number of samples in a packet, of one byte each.
 pub(super) const SAMPLES: u8 = 160;
@@ -18,9 +18,9 @@ const SIGN: u8 = 0x80;
 const MIN_HALF_WAVES: usize = 6;
 const HEADER_BYTES: usize = 12;
 
-/// The packet with this number.
+/// Builds the RTP packet of the tone with this sequence number.
 pub(super) fn tone(payload_type: u8, number: u16, source: u32) -> Vec<u8> {
-    // Both stand for about -31 dB.
+    // Both values encode about -31 dB.
     let level = if payload_type == PCMA { 0x7e } else { 0x50 };
     let mut packet = vec![0x80, payload_type];
     packet.extend(number.to_be_bytes());
@@ -38,7 +38,7 @@ pub(super) struct Packet<'a> {
 }
 
 impl<'a> Packet<'a> {
-    /// `None` for anything but RTP with G.711.
+    /// Parses a packet; `None` for anything but RTP with G.711.
     pub(super) fn read(datagram: &'a [u8]) -> Option<Self> {
         let ([flags, kind, _, _, a, b, c, d, ..], rest) = datagram.split_first_chunk::<HEADER_BYTES>()?;
         if flags >> 6 != 2 || ![PCMU, PCMA].contains(&(kind & 0x7f)) {
@@ -53,7 +53,8 @@ impl<'a> Packet<'a> {
         Some(Self { timestamp: u32::from_be_bytes([*a, *b, *c, *d]), samples })
     }
 
-    /// Only the signs count, so the tone is known after a change of law, volume or packet size.
+    /// Whether the packet carries the tone. Only the samples' signs count, so the tone is
+    /// recognised after a change of law, volume or packet size.
     pub(super) fn has_tone(&self) -> bool {
         let runs = Vec::from_iter(self.samples.chunk_by(|one, next| one & SIGN == next & SIGN));
         let [_, whole @ .., _] = runs.as_slice() else { return false };

@@ -7,7 +7,7 @@ use sip::Message;
 use super::rtp::{PCMA, PCMU};
 use super::wire::text;
 
-/// Where and in which law the other side wants audio.
+/// The address and the G.711 law (µ or A) that the other side wants for audio.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Stream {
     pub(super) port: u16,

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-/// A shared request to end. Clones share it; once made, it stays.
+/// A request to stop, which all clones share. It cannot be withdrawn.
 #[derive(Debug, Clone, Default)]
 pub struct Stop {
     shared: Arc<Shared>,

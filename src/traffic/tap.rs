@@ -36,12 +36,12 @@ const SNAP_BYTES: usize = 65_535;
 const FINISH: Duration = Duration::from_secs(2);
 /// Raw IPv4 or IPv6, distinguished by the version nibble (LINKTYPE_RAW).
 const LINK_TYPE_RAW: u32 = 101;
-/// Native order, microseconds.
+/// The pcap magic number for native byte order and microsecond timestamps.
 const MAGIC: u32 = 0xa1b2_c3d4;
 /// Hop limit of synthesised packets, as a Linux sender's.
 const HOPS: u8 = 64;
 
-/// What a tap could not do.
+/// An error of a tap.
 #[derive(Debug, thiserror::Error)]
 pub enum TapError {
     /// The writer thread did not start.
@@ -137,13 +137,13 @@ impl Tap {
         Ok(())
     }
 
-    /// Records that found an output's queue full.
+    /// The number of records that were dropped because an output's queue was full.
     pub fn dropped(&self) -> u64 {
         self.shared.dropped.load(Ordering::Relaxed)
     }
 
-    /// Writes what waits and closes the outputs. One without a reader is given up after two
-    /// seconds.
+    /// Flushes the queued records and closes the outputs. An output without a reader is abandoned
+    /// after two seconds.
     pub fn finish(&self) {
         let outputs =
             std::mem::take(&mut *self.shared.outputs.lock().unwrap_or_else(PoisonError::into_inner));

@@ -38,10 +38,10 @@ const LAST_ECHO_LIMIT: Duration = Duration::from_secs(1);
 const PARTING_LIMIT: Duration = Duration::from_secs(1);
 /// The seconds for which the phone registers. Asterisk grants no less.
 const REGISTRATION_SECONDS: u32 = 60;
-/// More than a packet of 120 ms has.
+/// The size of the audio receive buffer, enough for a packet of 120 ms.
 const MAX_AUDIO_BYTES: usize = 1_500;
 
-/// The two ends of a call. Its texts must be fit to stand in a header.
+/// The two ends of a call. Its strings must be safe to put into a SIP header.
 pub struct Caller<'a> {
     /// The caller's own address.
     pub from: IpAddr,
@@ -54,7 +54,7 @@ pub struct Caller<'a> {
     pub echo_number: &'a str,
 }
 
-/// Makes the call. An error is one of this machine, and says nothing about the server.
+/// Makes the call. An error is a local one, and says nothing about the server.
 pub fn call(caller: &Caller<'_>) -> io::Result<TestCall> {
     let began = Instant::now();
     let audio = clock::udp(SocketAddr::new(caller.from, 0))?;

@@ -9,7 +9,7 @@ use sip::Message;
 /// Validity of a registration that asks for none (RFC 3261, 10.3 leaves it to the registrar).
 const VALIDITY: Duration = Duration::from_secs(3_600);
 
-/// The value as text; what is no UTF-8 is replaced, what is missing is empty.
+/// The value as text. Invalid UTF-8 is replaced, and a missing value is empty.
 pub(super) fn text(value: Option<&[u8]>) -> String {
     String::from_utf8_lossy(value.unwrap_or_default()).into_owned()
 }
@@ -20,7 +20,7 @@ pub(super) fn values(message: &Message<'_>, name: &str) -> Vec<String> {
     named.map(|header| text(Some(header.value))).collect()
 }
 
-/// How long the sender of a REGISTER wants to be bound: the contact's parameter, else the header.
+/// The expiry that a REGISTER asks for: the Contact's parameter, or else the Expires header.
 pub(super) fn validity(message: &Message<'_>) -> Duration {
     let parameter = message
         .headers()
@@ -47,7 +47,7 @@ pub(super) fn with_return_path(mut answer: Vec<u8>, source: SocketAddr) -> Vec<u
     answer
 }
 
-/// Where the value of an empty `rport` in the first hop belongs.
+/// The offset at which to insert the value of an empty `rport` in the first hop.
 fn end_of_open_rport(answer: &[u8]) -> Option<usize> {
     const ASKED: &[u8] = b";rport";
     let mut line_start = 0;

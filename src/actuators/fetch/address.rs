@@ -31,7 +31,7 @@ const SPECIAL: [(IpNet, &str); 21] = [
 ];
 const GLOBAL_V6: IpNet = v6([0x2000, 0], 3);
 
-/// What a special address is for; `None`: it is public.
+/// The purpose of a special-use address; `None` if the address is public.
 pub(super) fn special(address: IpAddr) -> Option<&'static str> {
     let known = SPECIAL.iter().find(|(network, _)| network.contains(&address)).map(|(_, what)| *what);
     known.or_else(|| (address.is_ipv6() && !GLOBAL_V6.contains(&address)).then_some("not for everybody"))

@@ -49,15 +49,15 @@ pub struct AccessToken {
 #[serde(default)]
 struct Answer {
     access_token: String,
-    /// Some providers give the number as a text.
+    /// The token's lifetime in seconds. Some providers send it as a string.
     expires_in: serde_json::Value,
     error: String,
     error_description: String,
 }
 
 impl Fetcher {
-    /// Requests a token from the server's endpoint. An error is a text for people, and contains no
-    /// secret.
+    /// Requests a token from the server's endpoint. An error is a human-readable message without
+    /// secrets.
     pub async fn access_token(
         &self,
         server: &MailServer,
@@ -137,13 +137,13 @@ fn form(
                 "iat": issued, "exp": issued + ASSERTION_SECONDS,
             });
             let grant = "urn:ietf:params:oauth:grant-type:jwt-bearer".to_owned();
-            vec![("grant_type", grant), ("assertion", signed(&claims.to_string(), &private_key)?)]
+            vec![("grant_type", grant), ("assertion", sign_jwt(&claims.to_string(), &private_key)?)]
         }
     })
 }
 
-/// A JWT with the signature RS256.
-fn signed(claims: &str, private_key: &str) -> Result<String, String> {
+/// Builds a JWT and signs it with RS256.
+fn sign_jwt(claims: &str, private_key: &str) -> Result<String, String> {
     let unusable =
         || "the service account's private_key is no RSA key; download a new key as JSON".to_owned();
     let key = PrivatePkcs8KeyDer::from_pem_slice(private_key.as_bytes()).map_err(|_| unusable())?;

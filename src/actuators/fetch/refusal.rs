@@ -1,4 +1,5 @@
-//! What the refusal of a mail server means: whether other mails would fare better, and what to do.
+//! Classifies a mail server's refusal: whether it affects other mails too, and what the
+//! administrator can do.
 
 use log_format::event::FailureScope;
 
@@ -15,12 +16,12 @@ const OF_THE_ACCOUNT: [&str; 10] = [
     "5.7.233", // Microsoft: the tenant's limit of the day
     "5.7.708", // Microsoft: no mail is taken from this address
 ];
-/// Words with which servers name a limit of the sender under a general code.
+/// Words that reveal a sender's rate limit or quota when the status code is generic.
 const OF_A_LIMIT: [&str; 5] =
     ["daily", "sending limit", "sending quota", "relay limit", "submissionquotaexceeded"];
 /// Words with which servers refuse the name in EHLO, often only at the first recipient.
 const OF_THE_GREETING: [&str; 3] = ["helo", "ehlo", "greet"];
-/// Codes with which providers refuse a sign-in by password as such.
+/// Status codes with which providers say that password authentication is disabled.
 const NO_PASSWORDS: [&str; 3] = ["5.7.30", "5.7.139", "5.7.9"];
 
 /// Which mails must wait after a server has refused the recipient or the text of one.

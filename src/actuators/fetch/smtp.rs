@@ -56,9 +56,9 @@ pub struct OutgoingMail<'a> {
 pub struct Undelivered {
     /// What the failure means for the next attempts.
     pub setback: FailureScope,
-    /// The reason, as a text for people.
+    /// The human-readable reason.
     pub reason: String,
-    /// How long the server wants no further attempt.
+    /// How long the server asks to wait before the next attempt.
     pub retry_after: Option<Duration>,
 }
 
@@ -95,7 +95,7 @@ impl Fetcher {
             )));
         };
         let mut session = sent?;
-        drop(timeout(QUIT_TIME, session.say(Quit)).await);
+        drop(timeout(QUIT_TIME, session.send_command(Quit)).await);
         Ok(())
     }
 
@@ -110,7 +110,7 @@ impl Fetcher {
             server.from.parse().map_err(|_| Undelivered::by_server("the sender is not an address"))?;
         let to: Address =
             parcel.to.parse().map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
-        let body = formatted(parcel, &from, &to)?;
+        let body = format_mail(parcel, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
         let hello = Ehlo::new(own_name(parcel, tcp.local_addr().map_err(broke_off)?.ip()));
@@ -134,7 +134,7 @@ impl Fetcher {
                     "the server offers no STARTTLS, so nothing was sent to it",
                 ));
             }
-            accepted(session.say(Starttls).await?)?;
+            accepted(session.send_command(Starttls).await?)?;
             session = self.secure(session, server).await?;
             offers = session.greet(&hello).await?;
         }
@@ -156,8 +156,8 @@ impl Fetcher {
             return Err(Undelivered::permanent("the server takes only addresses of ASCII letters"));
         }
         let parameters = needs_utf8.then_some(MailParameter::SmtpUtfEight).into_iter().collect();
-        accepted(session.say(Mail::new(Some(from), parameters)).await?)?;
-        session.hand_over(to, &body).await.map(|()| session)
+        accepted(session.send_command(Mail::new(Some(from), parameters)).await?)?;
+        session.send_recipient_and_body(to, &body).await.map(|()| session)
     }
 
     async fn reach(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
@@ -207,13 +207,14 @@ struct Session<'a> {
 
 impl Session<'_> {
     async fn greet(&mut self, hello: &Ehlo) -> Result<ServerInfo, Undelivered> {
-        let answer = accepted(self.say(hello).await?)?;
-        // Keywords have no case (RFC 5321, 2.4), but lettre knows them only in capitals.
+        let answer = accepted(self.send_command(hello).await?)?;
+        // Keywords are case-insensitive (RFC 5321, 2.4), but lettre knows them only in capitals.
         let answer = Response::new(answer.code(), answer.message().map(str::to_uppercase).collect());
         ServerInfo::from_response(&answer).map_err(Undelivered::by_server)
     }
 
-    /// Google explains a refusal in a challenge, and ends the sign-in after an empty line.
+    /// Authenticates with an OAuth token. Google explains a refusal in a challenge, and ends the
+    /// exchange after an empty line.
     async fn sign_in_with_token(
         &mut self,
         offers: &ServerInfo,
@@ -256,17 +257,17 @@ impl Session<'_> {
 
     /// Sends the recipient and the body. From here on, a refusal may be about this mail and not
     /// about the server.
-    async fn hand_over(&mut self, to: Address, body: &[u8]) -> Result<(), Undelivered> {
+    async fn send_recipient_and_body(&mut self, to: Address, body: &[u8]) -> Result<(), Undelivered> {
         let for_this_mail = |answer: Response| {
-            let setback = refusal::scope(answer.code().into(), &words(&answer));
+            let setback = refusal::scope(answer.code().into(), &reply_text(&answer));
             accepted(answer).map(drop).map_err(|refused| Undelivered { setback, ..refused })
         };
-        for_this_mail(self.say(Rcpt::new(to, Vec::new())).await?)?;
-        for_this_mail(self.say(Data).await?)?;
+        for_this_mail(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
+        for_this_mail(self.send_command(Data).await?)?;
         for_this_mail(self.send(&with_end_mark(body), format!("(the mail, {} bytes)", body.len())).await?)
     }
 
-    async fn say(&mut self, command: impl Display) -> Result<Response, Undelivered> {
+    async fn send_command(&mut self, command: impl Display) -> Result<Response, Undelivered> {
         let line = command.to_string();
         self.send(line.as_bytes(), line.trim_end().to_owned()).await
     }
@@ -289,7 +290,7 @@ impl Session<'_> {
             }
             let shown = Text::new(line.trim_ascii_end()).visible();
             self.dialogue.push(format!("< {shown}"));
-            // lettre wants a space behind the code even if no text follows.
+            // lettre requires a space after the code even if no text follows.
             answer.push_str(&format!("{shown:4}\r\n"));
             if line.get(3) != Some(&b'-') {
                 return answer
@@ -304,12 +305,12 @@ fn accepted(answer: Response) -> Result<Response, Undelivered> {
     if answer.is_positive() {
         return Ok(answer);
     }
-    let words = words(&answer);
+    let words = reply_text(&answer);
     let advice = refusal::advice(&words).map(|advice| format!("{advice}; ")).unwrap_or_default();
     Err(Undelivered::by_server(format!("{advice}the server says {} {words}", answer.code())))
 }
 
-fn words(answer: &Response) -> String {
+fn reply_text(answer: &Response) -> String {
     Vec::from_iter(answer.message()).join(" ")
 }
 
@@ -332,7 +333,7 @@ fn broke_off(error: io::Error) -> Undelivered {
 }
 
 /// The mail with its headers, as text and as HTML.
-fn formatted(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
+fn format_mail(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
     let OutgoingMail { letter, id, at, .. } = parcel;
     // This header suppresses out-of-office replies (RFC 3834).
     let automatic =
@@ -348,7 +349,8 @@ fn formatted(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<
     message.map(|message| message.formatted()).map_err(Undelivered::permanent)
 }
 
-/// A body as DATA takes it: a line that begins with a dot gets another one (RFC 5321, 4.5.2).
+/// Prepares a body for DATA by dot-stuffing: a line that begins with a dot gets another one (RFC
+/// 5321, 4.5.2).
 fn with_end_mark(body: &[u8]) -> Vec<u8> {
     let mut data = Vec::new();
     for line in body.split_inclusive(|byte| *byte == b'\n') {

@@ -16,7 +16,7 @@ use super::*;
 const LIST: &str = "192.0.2.1\n192.0.2.2\n";
 const MOST: usize = 64 * 1024;
 
-/// A server on a loopback address that answers by a table and remembers what it was asked.
+/// A server on a loopback address that responds from a table and records its requests.
 struct MockHttpServer {
     port: u16,
     ca: PathBuf,

@@ -1,4 +1,5 @@
-//! What the firewall is asked to hold: the whole ([`Desired`]), and single steps ([`Change`]).
+//! The firewall's desired contents: the full state ([`Desired`]) and incremental updates
+//! ([`Change`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -15,8 +16,8 @@ use serde::{Deserialize, Serialize};
 use super::ranges::{Ranges, canonical, family, single};
 use super::sets::Family;
 
-/// Never dropped: loopback, and the sources of hosts that are still finding their address or their
-/// router (DHCP, neighbour discovery).
+/// Networks that are never dropped: loopback, and the source addresses of hosts that are still
+/// finding their address or their router (DHCP, neighbour discovery).
 const BUILT_IN_NEVER_BLOCK: [&str; 5] = ["127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128", "fe80::/10"];
 
 /// The ranges of each country that a customer names, which neither overlap nor touch; under `None`
@@ -39,16 +40,18 @@ pub struct Desired {
     /// Addresses that are dropped by the decision of this host alone, each until its time. Blocks
     /// installed by [`Change::Provisional`] need not be repeated.
     pub provisional: BTreeMap<IpAddr, Timestamp>,
-    /// Networks of IPv6 that are dropped, unless a network in `allowed` holds the address.
+    /// IPv6 networks that are dropped, except for addresses within `allowed`.
     pub blocked_nets: BTreeSet<IpNet>,
-    /// Dropped, unless a more specific or equal network is in `allowed`.
+    /// The denylist. An address is dropped unless an equal or more specific network is in
+    /// `allowed`.
     pub denied: BTreeSet<IpNet>,
     /// Addresses to which the networks in `denied` do not apply. An entry for the address itself
     /// still does.
     pub spared: BTreeSet<IpAddr>,
-    /// Not dropped, unless a more specific network is in `denied`.
+    /// The allowlist. An address passes unless a more specific network is in `denied`.
     pub allowed: BTreeSet<IpNet>,
-    /// Not dropped, whatever the other lists say: own addresses, peers, gateways.
+    /// Networks that pass whatever the other lists say: the host's own addresses, peers and
+    /// gateways.
     pub never_block: BTreeSet<IpNet>,
     /// What customers let through or drop at their own systems.
     #[serde(rename = "partitions")]
@@ -93,16 +96,15 @@ pub enum Change {
         pair: Pair,
         lasts: Duration,
     },
-    /// Take back a [`Change::BlockPair`].
+    /// Undo a [`Change::BlockPair`].
     UnblockPair(Pair),
     /// Drop the SIP that a source sends to one system. A block around phones comes with a
     /// [`Change::Spare`] for each of them; if one does not fit into its set, nothing is dropped.
     BlockAtSystem {
-        /// The source, the system, and which ports.
         at: AtSystem,
         lasts: Duration,
     },
-    /// Take back a [`Change::BlockAtSystem`].
+    /// Undo a [`Change::BlockAtSystem`].
     UnblockAtSystem(AtSystem),
     /// Let a phone through the block of its source at a system.
     Spare {
@@ -112,7 +114,7 @@ pub enum Change {
         /// How long the block lasts; the exception lasts a little longer.
         lasts: Duration,
     },
-    /// Take back a [`Change::Spare`].
+    /// Undo a [`Change::Spare`].
     EndSparing {
         /// The phone's address and port.
         phone: SocketAddr,
@@ -131,7 +133,7 @@ pub enum Change {
         port: u16,
         lasts: Duration,
     },
-    /// Take back a [`Change::Probe`].
+    /// Undo a [`Change::Probe`].
     EndProbe {
         address: IpAddr,
         port: u16,
@@ -144,26 +146,27 @@ pub enum Change {
         address: IpAddr,
         lasts: Duration,
     },
-    /// Take an address out of every set of single addresses that are dropped. Its ports stay.
+    /// Remove an address from every set of dropped single addresses. Blocks of its single ports
+    /// stay.
     Unblock {
         address: IpAddr,
     },
-    /// Take back every [`Change::BlockPort`] of an address.
+    /// Undo every [`Change::BlockPort`] of an address.
     UnblockPorts {
         address: IpAddr,
     },
     /// Drop what an IPv6 network sends to the ports that blocks close, until
     /// [`Change::UnblockNet`].
     BlockNet(IpNet),
-    /// Take back a [`Change::BlockNet`].
+    /// Undo a [`Change::BlockNet`].
     UnblockNet(IpNet),
     /// Drop everything from an address or network until [`Change::Undeny`].
     Deny(IpNet),
-    /// Take back a [`Change::Deny`].
+    /// Undo a [`Change::Deny`].
     Undeny(IpNet),
     /// Let a network through whatever blocks it.
     Allow(IpNet),
-    /// Take back a [`Change::Allow`].
+    /// Undo a [`Change::Allow`].
     Disallow(IpNet),
 }
 
@@ -259,8 +262,8 @@ impl Lists {
         ranges(self.blocked.iter(), of)
     }
 
-    /// Whether a change of the denylist at this network changes which networks pass or are dropped.
-    /// A single address is an element of its own, unless it lies within an allowed network.
+    /// Whether a change of the denylist at this network affects the interval sets. A single address
+    /// is an element of its own, unless it is within an allowlisted network.
     pub(super) fn denial_concerns_networks(&self, net: &IpNet) -> bool {
         single(net).is_none() || self.allowed.iter().any(|other| other.contains(net))
     }

@@ -78,8 +78,8 @@ fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
 }
 
 impl Coverage {
-    /// Computes the coverage. If there are more devices than a chain takes, those that the layout
-    /// names and the uplinks are preferred.
+    /// Computes the coverage. If there are more devices than a chain allows, uplinks and the
+    /// devices that the layout names are preferred.
     pub(super) fn of(layout: &Layout, links: &[Link]) -> Self {
         let is_named = |link: &Link| is_named(layout, link);
         let is_chosen = |link: &&Link| {
@@ -146,7 +146,7 @@ impl Coverage {
     }
 }
 
-/// Whether a bridge passes frames from outside on to others than this host.
+/// Whether a bridge forwards frames from outside to machines other than this host.
 pub(super) fn has_guests(links: &[Link], watched: &[String]) -> bool {
     links.iter().filter(|link| link.kind == Kind::Bridge).any(|bridge| {
         let mut ports = links.iter().filter(|link| link.master == Some(bridge.number)).peekable();
@@ -231,7 +231,7 @@ mod tests {
         ]
     }
 
-    /// The same devices, each by itself.
+    /// The same devices, detached from their bridge.
     fn without_bridge(links: &[Link]) -> Vec<Link> {
         links.iter().map(|link| Link { master: None, ..link.clone() }).collect()
     }

@@ -91,8 +91,9 @@ fn list_rules(customer: &CustomerRules) -> Vec<String> {
     [(Family::V4, denied4), (Family::V6, denied6)].into_iter().flat_map(of_family).flatten().collect()
 }
 
-/// Like the provider's countries, these close the ports of signalling, spare the phones and
-/// carriers that the host knows, and let addresses of unknown countries pass.
+/// The rules for a customer's blocks by country. Like the provider's, they close the signalling
+/// ports, spare the phones and carriers that the host knows, and let addresses of unknown countries
+/// pass.
 fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> {
     let mut rules = Vec::new();
     if !block_ports.is_empty() {
@@ -111,7 +112,8 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
     rules
 }
 
-/// The ranges of one family in braces, each with a text behind it; `None` if there are none.
+/// Formats the ranges of one family as a list in braces, each followed by its suffix; `None` if
+/// there are none.
 fn elements<'a>(ranges: impl Iterator<Item = (AddressRange, &'a str)>, family: Family) -> Option<String> {
     let of_family = ranges.filter(|(range, _)| Family::of(range.first) == family);
     let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, behind)| match first == last {

@@ -26,7 +26,7 @@ const PROGRAMS: [&str; 3] = ["/usr/bin/ss", "/bin/ss", "/usr/sbin/ss"];
 /// short enough for the kernel.
 const SOURCES_AT_ONCE: usize = 64;
 
-/// A connection as connection tracking remembers it.
+/// A conntrack entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Tracked {
     /// The address that opened the connection.
@@ -52,8 +52,8 @@ impl Flows {
         Ok(Self { netlink })
     }
 
-    /// Ends what these sources have open to these ports; without ports, all of it. Returns how many
-    /// entries connection tracking removed.
+    /// Ends the connections of these sources to these ports, or to all ports if none are given.
+    /// Returns the number of removed conntrack entries.
     pub fn end(&mut self, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> Result<usize, FirewallError> {
         reset(sources, ports);
         self.forget(sources, ports).map_err(FirewallError::netlink("end flows in connection tracking"))
@@ -72,8 +72,8 @@ impl Flows {
     }
 }
 
-/// Resets this host's own TCP connections with these sources. Where ss is not installed, or the
-/// kernel cannot, they time out.
+/// Resets this host's own TCP connections with these sources. If `ss` is not installed or the
+/// kernel lacks support, they time out instead.
 fn reset(sources: &BTreeSet<IpAddr>, ports: &[PortRange]) {
     let Some(program) = PROGRAMS.into_iter().find(|program| std::fs::metadata(program).is_ok()) else {
         return;

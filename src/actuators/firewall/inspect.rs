@@ -165,7 +165,7 @@ fn rules_fit(comments: &[String], layout: &Layout, coverage: &Coverage) -> bool 
     comments.iter().eq(wanted.iter().map(|rule| &rule.comment))
 }
 
-/// Whether none of the devices is there, so that there is nothing to hook into.
+/// Whether none of the layout's devices exists, so that there is nothing to hook into.
 fn hooks_nowhere(layout: &Layout, coverage: &Coverage) -> bool {
     coverage.hooked.is_empty() && layout.is_on_devices()
 }

@@ -37,7 +37,7 @@ use crate::xdp::FastPath;
 use countries::Countries;
 use feeds::Feeds;
 
-/// The longest timeout of a block is a year. The block is renewed long before.
+/// The longest timeout of a block is a year. A longer block is renewed well before that.
 const LONGEST: Duration = Duration::from_secs(366 * 24 * 3_600);
 /// The shortest timeout. The kernel counts milliseconds and takes zero for "permanent", so anything
 /// shorter counts as ended.
@@ -62,11 +62,11 @@ pub(super) struct Kernel {
     fast_path: FastPath,
     feeds: Feeds,
     customers: customers::WantedCustomerRules,
-    /// The last script for the chain behind NAT, whether or not the kernel has taken it.
+    /// The last script for the chain behind NAT, whether or not the kernel has accepted it.
     translated: String,
 }
 
-/// What passes before any drop, by family.
+/// The networks that pass before any drop rule, by address family.
 #[derive(Debug, Default)]
 struct Passing {
     v4: Ranges,
@@ -102,7 +102,7 @@ struct Batch {
 /// Whether an address shall be in a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Intent {
-    /// In the set, with this timeout from now on.
+    /// The element shall be in the set, with this timeout from now on.
     Held { timeout: Option<Duration> },
     Absent,
 }
@@ -145,7 +145,7 @@ impl Kernel {
         &self.coverage
     }
 
-    /// Puts another layout of the same table in force; the sets keep their elements.
+    /// Applies a new layout to the same table; the sets keep their elements.
     pub(super) fn relayout(&mut self, layout: Layout) -> Result<TableState, FirewallError> {
         self.layout = layout.with_awake(self.layout.awake().clone());
         self.close_ports_of_fast_path();
@@ -155,7 +155,7 @@ impl Kernel {
     /// Applies changes to the kernel.
     pub(super) fn apply(&mut self, changes: &[Change], now: Timestamp) -> Result<Applied, FirewallError> {
         self.wake_for(changes)?;
-        let networks = self.note(changes);
+        let networks = self.update_lists(changes);
         let mut batch = Batch::default();
         for change in changes {
             self.plan(*change, now, &mut batch);
@@ -306,8 +306,9 @@ impl Kernel {
         }
     }
 
-    /// Notes what changes do to the lists; returns the families whose networks have to be compared.
-    fn note(&mut self, changes: &[Change]) -> BTreeSet<Family> {
+    /// Applies changes to the lists of networks. Returns the families whose interval sets must be
+    /// compared.
+    fn update_lists(&mut self, changes: &[Change]) -> BTreeSet<Family> {
         let mut families = BTreeSet::new();
         for change in changes {
             let denial = match *change {
@@ -351,7 +352,7 @@ impl Kernel {
         families
     }
 
-    /// What one change asks of the sets of single addresses.
+    /// Adds the edits that one change needs in the sets of single addresses to the batch.
     fn plan(&mut self, change: Change, now: Timestamp, batch: &mut Batch) {
         match change {
             Change::Block { address, lasts } => self.plan_block(List::Blocked, address, lasts, batch),
@@ -615,7 +616,7 @@ fn timeout(lasts: Duration) -> Option<Duration> {
     (lasts >= SHORTEST).then(|| lasts.min(LONGEST))
 }
 
-/// The longest time in a list.
+/// The maximum timeout of a list's elements.
 const fn longest(list: List) -> Duration {
     match list {
         List::Provisional => PROVISIONAL_LONGEST,
@@ -633,7 +634,7 @@ const fn longest(list: List) -> Duration {
     }
 }
 
-/// Whether the kernel's end of an element is within [`TOLERANCE`] of the wanted one.
+/// Whether an element's expiry in the kernel is within [`TOLERANCE`] of the desired one.
 fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
     match wanted {
         None => until == Timestamp::MAX,

@@ -59,7 +59,7 @@ impl TryFrom<String> for DeviceName {
 }
 
 impl DeviceName {
-    /// Checks the name.
+    /// Validates the name, which must be safe to put into a script.
     pub fn try_new(name: &str) -> Result<Self, LayoutError> {
         let safe = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
         let fits = (1..=MAX_DEVICE_NAME).contains(&name.len()) && !name.starts_with(['-', '.']);
@@ -86,7 +86,7 @@ impl fmt::Display for DeviceName {
 pub struct TableName(String);
 
 impl TableName {
-    /// Checks the name.
+    /// Validates the name, which must be safe to put into a script.
     pub fn try_new(name: &str) -> Result<Self, LayoutError> {
         let fits =
             name.len() <= MAX_TABLE_NAME && name.starts_with(|first: char| first.is_ascii_alphabetic());
@@ -108,7 +108,7 @@ impl Default for TableName {
     }
 }
 
-/// Which packets the rules are about; it follows the cluster's settings.
+/// The ports and protocols to which the rules apply. They follow the cluster's settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
     /// The ports that soft blocks, and blocks of single ports, close.
@@ -116,7 +116,7 @@ pub struct Traffic {
     /// The ports that blocks close. If empty, they close everything, including protocols without
     /// ports.
     pub block_ports: Vec<PortRange>,
-    /// Whether a blocked address also loses all other ports of what lies behind the host.
+    /// Whether a block also closes all other ports of the servers behind the host.
     pub closes_servers: bool,
     /// The ports that blocks at one system close: SIP of every transport. If empty, they close
     /// nothing.
@@ -128,23 +128,22 @@ pub struct Traffic {
 /// The protocols that are rate-limited for each source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RateLimited {
-    /// Files over TFTP.
+    /// TFTP requests.
     pub tftp: bool,
-    /// Answers over DNS.
+    /// DNS traffic.
     pub dns: bool,
 }
 
 /// Whether an XDP program drops before nftables does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub enum UseFastPath {
-    /// On every named device on which it can be had.
+    /// Use XDP on every named device that supports it.
     Auto,
-    /// Never.
     #[default]
     Off,
 }
 
-/// Where the firewall looks at packets, and at which.
+/// Where the firewall hooks in, and which packets it filters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Unchecked", into = "Unchecked")]
 pub struct Layout {
@@ -199,7 +198,7 @@ impl Layout {
         devices.sort();
         devices.dedup();
         let traffic = Traffic::of_sip(sip_ports.to_vec());
-        let traffic = traffic.checked()?;
+        let traffic = traffic.normalize()?;
         let fast_path = UseFastPath::default();
         Ok(Self { devices, table, traffic, fast_path, is_everywhere: false, awake: BTreeSet::new() })
     }
@@ -216,7 +215,7 @@ impl Layout {
 
     /// A copy of this layout with other traffic settings.
     pub fn with_traffic(&self, traffic: Traffic) -> Result<Self, LayoutError> {
-        Ok(Self { traffic: traffic.checked()?, ..self.clone() })
+        Ok(Self { traffic: traffic.normalize()?, ..self.clone() })
     }
 
     /// The devices, sorted. If empty, all packets that the host receives are filtered.
@@ -248,12 +247,12 @@ impl Layout {
         &self.awake
     }
 
-    /// Whether every device is meant.
+    /// Whether the layout covers every device.
     pub(super) const fn is_everywhere(&self) -> bool {
         self.is_everywhere
     }
 
-    /// Whether packets are looked at on devices, and not in the IP stack.
+    /// Whether packets are filtered on devices (`netdev`), and not in the IP stack (`inet`).
     pub(super) fn is_on_devices(&self) -> bool {
         self.is_everywhere || !self.devices.is_empty()
     }
@@ -276,8 +275,8 @@ impl Traffic {
         }
     }
 
-    /// Sorts and merges the ports, and checks that the kernel can take them.
-    fn checked(self) -> Result<Self, LayoutError> {
+    /// Sorts and merges the ports, and checks that the kernel will accept them.
+    fn normalize(self) -> Result<Self, LayoutError> {
         let Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers } = self;
         let system_ports = merged_ports(&system_ports)?;
         let sip_ports = merged_ports(&sip_ports)?;

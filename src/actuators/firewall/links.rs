@@ -29,7 +29,8 @@ pub(crate) struct Link {
     /// The index of the device below a VLAN device.
     pub(super) lower: Option<u32>,
     pub(super) kind: Kind,
-    /// Whether its frames begin with an Ethernet header: those of ppp, wg and tun devices do not.
+    /// Whether the device's frames begin with an Ethernet header. Those of ppp, wg and tun devices
+    /// do not.
     pub(crate) has_ethernet: bool,
     /// Whether this is a bridge with a tunnel of the cluster, or the tunnel between the hosts.
     pub(super) is_tunnelled: bool,
@@ -43,9 +44,9 @@ pub(super) enum Kind {
     Loopback,
     Bridge,
     Vlan,
-    /// Leads out of the machine: a NIC, a bond, a tunnel of Ethernet frames.
+    /// A device that leads out of the machine: a NIC, a bond, or a tunnel of Ethernet frames.
     Uplink,
-    /// Leads to a guest, as a rule: tap, veth.
+    /// Any other device, usually a guest's tap or veth.
     Other,
 }
 
@@ -68,13 +69,13 @@ pub struct Device {
 }
 
 impl Device {
-    /// Another of these watched devices that shows its packets.
+    /// Another watched device on which a capture also sees this device's packets.
     pub fn covered_by<'a>(&self, watched: &'a [String]) -> Option<&'a str> {
         watched.iter().find(|name| *name == "any" || self.seen_on.contains(name)).map(String::as_str)
     }
 }
 
-/// Every device but the loopback device, in the kernel's order.
+/// Lists every device but loopback, in the kernel's order.
 pub fn devices() -> io::Result<Vec<Device>> {
     let mut addresses: BTreeMap<u32, Vec<IpAddr>> = BTreeMap::new();
     for (number, address) in netlink::addresses_beyond_links()? {
@@ -124,7 +125,6 @@ pub fn tunnelled_bridges() -> io::Result<Vec<String>> {
         .collect())
 }
 
-/// Every device.
 pub(crate) fn links() -> io::Result<Vec<Link>> {
     // A name that is not UTF-8 could not be given back to the kernel.
     let named = netlink::links()?.into_iter().filter(|link| !link.name.contains(char::REPLACEMENT_CHARACTER));

@@ -25,15 +25,15 @@ const MAX_READINGS: u32 = 8;
 /// What is known of the kernel's sets.
 #[derive(Debug, Default)]
 pub(super) struct Mirror {
-    /// Single elements, and when the kernel forgets them ([`Timestamp::MAX`]: never).
+    /// Single elements, each with its expiry ([`Timestamp::MAX`] if it is permanent).
     singles: BTreeMap<SetId, BTreeMap<Single, Timestamp>>,
-    /// The count of foreign changes at which this copy was accurate; `None` if it may not be.
+    /// The count of other programs' changes at which this copy was accurate; `None` if it may be
+    /// stale.
     known_at: Option<u32>,
 }
 
 impl Mirror {
-    /// Makes sure that everything is known: reads it back unless only this process changed
-    /// anything.
+    /// Reads the sets back from the kernel, unless only this process has changed them.
     pub(super) fn refresh(
         &mut self,
         netlink: &mut Netlink,
@@ -62,19 +62,19 @@ impl Mirror {
         self.known_at = None;
     }
 
-    /// The elements of a set of single ones, and when the kernel forgets them.
+    /// The single elements of a set, each with its expiry.
     pub(super) fn singles(&self, set: SetId) -> impl Iterator<Item = (Single, Timestamp)> {
         let held = self.singles.get(&set).into_iter().flatten();
         held.map(|(single, until)| (*single, *until))
     }
 
-    /// The elements of a set between two, both included.
+    /// The elements of a set from `first` to `last`, inclusive.
     pub(super) fn between(&self, set: SetId, first: Single, last: Single) -> impl Iterator<Item = Single> {
         let held = self.singles.get(&set).into_iter();
         held.flat_map(move |held| held.range(first..=last)).map(|(single, _)| *single)
     }
 
-    /// When the kernel forgets an element of a set; `None`: it does not hold it.
+    /// The expiry of an element; `None` if it is not in the set.
     pub(super) fn end(&self, set: SetId, single: Single) -> Option<Timestamp> {
         self.singles.get(&set)?.get(&single).copied()
     }
@@ -84,12 +84,12 @@ impl Mirror {
         self.known_at.is_none() || self.end(set, single).is_some()
     }
 
-    /// How many more elements a set takes. Zero is certain only if no element has ended meanwhile.
+    /// The remaining capacity of a set. Zero is certain only if no element has expired meanwhile.
     pub(super) fn room(&self, set: SetId) -> usize {
         usize::try_from(set.size()).map_or(0, |size| size.saturating_sub(self.len(set)))
     }
 
-    /// How many elements a set of single ones holds.
+    /// The number of single elements in a set.
     pub(super) fn len(&self, set: SetId) -> usize {
         self.singles.get(&set).map_or(0, BTreeMap::len)
     }
@@ -113,7 +113,7 @@ impl Mirror {
         }
     }
 
-    /// Forgets what the kernel has surely forgotten.
+    /// Removes the elements that have certainly expired in the kernel.
     pub(super) fn forget_ended(&mut self, now: Timestamp) {
         for held in self.singles.values_mut() {
             held.retain(|_, until| now < until.after(CLOCK_SLACK));

@@ -83,7 +83,8 @@ fn program() -> Result<&'static str, NftError> {
     PROGRAMS.into_iter().find(is_there).ok_or(NftError::Missing)
 }
 
-/// Hands the script over and closes the pipe: the program begins when it has read everything.
+/// Writes the script to the program and closes the pipe, since `nft` starts only after it has read
+/// everything.
 fn write(child: &mut Child, script: &str) -> io::Result<()> {
     match child.stdin.take() {
         Some(mut pipe) => pipe.write_all(script.as_bytes()),

@@ -73,7 +73,7 @@ pub(super) struct HeldSet {
     /// `NFT_SET_…` flags.
     pub(super) flags: u32,
     pub(super) key_bytes: u32,
-    /// How many elements it may hold; 0: as many as memory takes.
+    /// The set's capacity; 0 if it is unlimited.
     pub(super) size: u32,
 }
 
@@ -98,7 +98,7 @@ pub(super) fn counter(attributes: Attributes<'_>) -> Option<(&str, u64, u64)> {
     ))
 }
 
-/// A connection that connection tracking remembers.
+/// Reads a conntrack entry.
 pub(super) fn tracked(attributes: Attributes<'_>) -> Option<Tracked> {
     let original = attributes.inside(attribute::FLOW_ORIGINAL);
     let addresses = original.inside(attribute::FLOW_ADDRESSES);

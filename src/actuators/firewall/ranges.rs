@@ -82,7 +82,7 @@ impl Range {
         Self::between(number(first), number(last))
     }
 
-    /// Like [`Self::spanning`], for addresses as numbers.
+    /// The range between two addresses that are given as numbers, both included.
     pub(super) const fn between(first: u128, last: u128) -> Self {
         Self { first, last, port: 0, to: 0 }
     }
@@ -92,7 +92,7 @@ impl Range {
         Single::new(address, 0).into()
     }
 
-    /// The range as an element of a set of single ones.
+    /// Converts a range of one address into a single element.
     pub(super) const fn only(self) -> Single {
         Single { at: self.first, port: self.port, to: self.to }
     }
@@ -114,7 +114,7 @@ fn number(address: IpAddr) -> u128 {
     }
 }
 
-/// A number as an address; numbers beyond IPv4 stop at its last address.
+/// Converts a number to an address. For IPv4, larger numbers saturate at the last address.
 pub(super) fn address(family: Family, number: u128) -> IpAddr {
     match family {
         Family::V4 => Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX)).into(),
@@ -134,7 +134,7 @@ pub(super) fn canonical(net: IpNet) -> IpNet {
     Ipv4Net::new(inner, prefix).map_or(net, IpNet::V4)
 }
 
-/// The single address that a network is, if it is one.
+/// The address of a network that contains only one; otherwise `None`.
 pub(super) fn single(net: &IpNet) -> Option<IpAddr> {
     (net.prefix_len() == net.max_prefix_len()).then(|| net.addr())
 }
@@ -152,12 +152,10 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    /// Adds a network.
     pub(super) fn insert(&mut self, net: &IpNet) {
         self.insert_range(Range::of(net));
     }
 
-    /// Adds a range.
     pub(super) fn insert_range(&mut self, mut whole: Range) {
         while let Some(near) = self.highest_from(whole.last.saturating_add(1))
             && whole.first <= near.last.saturating_add(1)
@@ -174,7 +172,7 @@ impl Ranges {
         Self { last: spans.iter().map(|span| (span.first, span.last)).collect() }
     }
 
-    /// Takes a network out.
+    /// Removes a network's addresses from the ranges.
     pub(super) fn remove(&mut self, net: &IpNet) {
         let hole = Range::of(net);
         while let Some(near) = self.highest_from(hole.last)
@@ -190,7 +188,7 @@ impl Ranges {
         }
     }
 
-    /// Whether one of the ranges holds the address.
+    /// Whether one of the ranges contains the address.
     pub(super) fn hold(&self, address: IpAddr) -> bool {
         let number = number(address);
         self.highest_from(number).is_some_and(|range| number <= range.last)

@@ -68,8 +68,8 @@ const TIMEOUT: u32 = 0x10;
 /// `NFT_SET_EVAL`
 const DYNAMIC: u32 = 0x20;
 
-/// What all unknown sources together may send to one flooded address: new phones and callers still
-/// get in, if slowly.
+/// The rate limit for all unknown sources together at one flooded address. New phones and callers
+/// still get through, though slowly.
 const UNKNOWN_SOURCE_RATE: Rate = Rate { per_second: 20, burst: 100 };
 
 struct Rate {
@@ -85,8 +85,8 @@ pub(super) struct Rule {
     statement: String,
 }
 
-/// The rules of a layout, in the order of decision. `repeats` are devices whose frames another one
-/// has shown before.
+/// The rules of a layout, in order. `repeats` are the devices whose frames have already passed
+/// another hooked device.
 pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
     let sip = ports(&layout.traffic().sip_ports);
     let block = ports(&layout.traffic().block_ports);
@@ -150,7 +150,8 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
         List::Blocked | List::Provisional | List::PartlyBlocked | List::BlockedNets => {
             drop_rule(name, &format!("{protocol} saddr @{name}"), block)
         }
-        // A rule is recognised by its comment, so this one replaces a rule without `home`.
+        // A rule is recognised by its comment, so this one replaces a rule that does not exempt
+        // `home`, the set of registered sources.
         List::Feeds | List::FeedNets => {
             let Rule { comment, statement } = drop_unless_home(set, block);
             Rule { comment: format!("{comment} -home"), statement }
@@ -283,8 +284,8 @@ pub(super) const fn protocol(family: Family) -> &'static str {
     }
 }
 
-/// The ports as a rule's comment names them. A long list is cut, and followed by a hash of the
-/// whole.
+/// Formats the ports for a rule's comment. A long list is truncated, and followed by a hash of the
+/// full list.
 fn named(ports: &str) -> String {
     if ports.len() <= NAMED_PORTS {
         return ports.to_owned();
@@ -356,7 +357,7 @@ impl Script {
         &self.text
     }
 
-    /// Deletes a table of ours that is there.
+    /// Deletes an existing table of ours.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) {
         self.line(format_args!("delete table {} {}", table_ref.family.name(), table_ref.table));
     }
@@ -427,7 +428,7 @@ impl Script {
         }
     }
 
-    /// Single addresses, or ranges, that a set shall hold when the transaction is over.
+    /// Adds single addresses or ranges to a set.
     pub(super) fn elements(&mut self, layout: &Layout, set: SetId, elements: &[Element]) {
         let family = layout.family().name();
         let table = layout.table().get();
@@ -439,7 +440,7 @@ impl Script {
         }
     }
 
-    /// A set with its counter.
+    /// Declares a set with its counter.
     pub(super) fn set(&mut self, layout: &Layout, set: SetId) {
         let family = layout.family().name();
         let table = layout.table().get();
@@ -474,11 +475,11 @@ const fn kind(family: Family) -> &'static str {
     }
 }
 
-/// An element as a script carries it from a table to its successor.
+/// An element that a script copies into the rebuilt table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Element {
     pub(super) range: Range,
-    /// When the kernel forgets it.
+    /// The element's timeout; `None` if it is permanent.
     pub(super) timeout: Option<Duration>,
 }
 

@@ -47,44 +47,45 @@ pub(super) const FLOODED_SIZE: u32 = 1_024;
 /// minutes.
 const METER_SIZE: u32 = 65_536;
 
-/// What the addresses of a set have in common.
+/// The purpose of a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum List {
     /// Single source ports that a self-test of this host drops for seconds, whatever the other
     /// lists say.
     Probe,
-    /// Never dropped.
+    /// Networks that are never dropped.
     AllowedNets,
-    /// Single addresses, dropped until a person says otherwise.
+    /// Single addresses on the denylist.
     Denied,
-    /// Networks, dropped until a person says otherwise.
+    /// Networks on the denylist.
     DeniedNets,
     /// Networks of IPv6, dropped for a time; those of IPv4 have no set.
     BlockedNets,
     /// Single ports of addresses, dropped on SIP ports for a time.
     PortBlocks,
-    /// Dropped for a time.
+    /// Addresses that the cluster has blocked for a time.
     Blocked,
-    /// Blocked or provisionally blocked, and let through to the systems of some customer. With a
-    /// set of their own, the rules of customers cost the other blocked sources nothing.
+    /// Blocked or provisionally blocked addresses that some customer lets through to its systems.
+    /// They have their own set, so that other blocked sources are dropped before the customers'
+    /// rules are evaluated.
     PartlyBlocked,
     /// The networks of a country that a customer names; `None`: those of all countries. These sets
     /// exist only while they are needed.
     OfCountry(Option<Country>),
-    /// Dropped at once by this host, until the cluster has decided.
+    /// Addresses that this host has blocked by itself, until the cluster has decided.
     Provisional,
-    /// Dropped on SIP ports only, for a time.
+    /// Addresses that are dropped on SIP ports only, for a time.
     Soft,
     /// Sources that are dropped at one destination, for a time.
     Pairs,
-    /// Like `Pairs`, on SIP ports only.
+    /// Sources that are dropped on the SIP ports of one destination.
     SoftPairs,
-    /// Like `SoftPairs`, for one port of the source.
+    /// Single source ports that are dropped on the SIP ports of one destination.
     PairPorts,
     /// Single ports of sources, dropped at one system on SIP of every transport.
     SystemPorts,
-    /// Like `SystemPorts`, for all ports of a source but those in [`List::SparedPhones`]. For IPv6
-    /// a source is a /64.
+    /// Sources whose SIP is dropped at one system, except from the ports in [`List::SparedPhones`].
+    /// For IPv6 a source is a /64.
     AroundPhones,
     /// Address, system and port of the phones that [`List::AroundPhones`] lets through.
     SparedPhones,
@@ -94,14 +95,15 @@ pub(super) enum List {
     FeedNets,
     /// Registered sources, which are exempt from countries and feeds for a time.
     Home,
-    /// Networks of countries that do not get through.
+    /// Networks of blocked countries.
     Countries,
     /// Protected addresses at which unknown sources are rate-limited for a time.
     Flooded,
 }
 
 impl List {
-    /// The list that must be awake for this one to have rules; `None` if it always has them.
+    /// The list that must have elements (be *awake*) for this one to get rules; `None` if it always
+    /// has rules.
     pub(super) const fn woken_with(self) -> Option<Self> {
         match self {
             Self::Probe | Self::Flooded | Self::PartlyBlocked => Some(self),
@@ -149,20 +151,20 @@ impl Family {
     }
 }
 
-/// How a set holds its elements.
+/// The type of a set's elements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Holds {
-    /// Single addresses that the kernel forgets by itself.
+    /// Single addresses with a timeout.
     TimedAddresses,
-    /// Single ports of addresses that the kernel forgets by itself.
+    /// Addresses with a port, and with a timeout.
     TimedPorts,
-    /// Pairs of source and destination that the kernel forgets by itself.
+    /// Pairs of source and destination, with a timeout.
     TimedPairs,
-    /// Like `TimedPairs`, with a port of the source.
+    /// Pairs of source and destination with a source port, and with a timeout.
     TimedPairPorts,
-    /// Single addresses that stay.
+    /// Single addresses without a timeout.
     Addresses,
-    /// Ranges of addresses that stay.
+    /// Ranges of addresses without a timeout.
     Ranges,
 }
 
@@ -186,9 +188,9 @@ pub(super) struct SetId {
 }
 
 impl SetId {
-    /// Every set, in the order of decision. Probes precede the allowlist, which holds this host's
-    /// own addresses. Of the sets that drop, those with the cluster's blocks come first: floods
-    /// come from there, and one more rule before them made each packet dearer.
+    /// Every set, in rule order. Probes precede the allowlist, which contains this host's own
+    /// addresses. Of the sets that drop, those with the cluster's blocks come first: floods come
+    /// from blocked sources, and each earlier rule adds to the cost of every packet.
     pub(super) const ALL: [Self; 41] = [
         Self::new(List::Probe, Family::V4),
         Self::new(List::Probe, Family::V6),
@@ -304,8 +306,8 @@ impl SetId {
         }
     }
 
-    /// Whether its elements are known one by one, and read back from the kernel. Feeds have too
-    /// many.
+    /// Whether this process keeps a copy of the set's elements, and reads them back from the
+    /// kernel. Feeds have too many.
     pub(super) const fn is_mirrored(self) -> bool {
         !matches!(self.list, List::Feeds) && !matches!(self.holds(), Holds::Ranges)
     }
@@ -361,9 +363,7 @@ fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
 /// The traffic that is rate-limited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MeterKind {
-    /// Files over TFTP.
     Tftp,
-    /// Answers over DNS.
     Dns,
     /// SIP over UDP that unknown sources send to a flooded address, all of them together.
     UnknownSources,

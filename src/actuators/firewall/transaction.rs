@@ -44,12 +44,12 @@ pub(super) struct Edit {
 pub(super) enum Want {
     /// The element shall be present, and is not known to be present already.
     Added {
-        /// When the kernel forgets it.
+        /// The element's timeout; `None` if it is permanent.
         timeout: Option<Duration>,
     },
     /// The element shall be present with this timeout from now on, and may be present already.
     Put {
-        /// When the kernel forgets it.
+        /// The element's timeout; `None` if it is permanent.
         timeout: Option<Duration>,
     },
     /// The element shall be absent.
@@ -61,7 +61,7 @@ pub(super) enum Want {
 pub(super) enum Outcome {
     /// The element is new.
     Added,
-    /// The element has a new end.
+    /// The element has a new expiry.
     Renewed,
     /// The element is gone.
     Removed,
@@ -74,7 +74,7 @@ pub(super) enum Outcome {
 /// Why edits could not be applied.
 #[derive(Debug, thiserror::Error)]
 pub enum TransactionError {
-    /// The set is not there.
+    /// The set does not exist.
     #[error("no set {0}")]
     NoSet(&'static str),
     /// A step was refused for a reason that no other form gets around.

@@ -12,8 +12,8 @@ use super::{Dropped, Failure, Networks};
 
 /// `REASONS` of the program.
 pub(super) const REASONS: usize = 4;
-/// `struct hold`: an end for each reason, which of them are about ports only, and when a packet was
-/// last passed to the sensors.
+/// `struct hold`: an expiry for each reason, a mask of the reasons that close only some ports, and
+/// when a packet was last passed to the sensors.
 pub(super) type HoldValue = [u64; REASONS + 2];
 /// For each port the reasons for which it is closed, a bit for each.
 pub(super) type Ports = [u8; 65_536];
@@ -58,9 +58,9 @@ impl Maps {
         })
     }
 
-    /// Holds an address, or holds it in another way.
+    /// Adds or updates the entry of a dropped address.
     pub(super) fn hold(&mut self, address: IpAddr, words: HoldValue) -> Result<Room, Failure> {
-        room(match address {
+        insertion_result(match address {
             IpAddr::V4(v4) => self.v4.held.insert(v4.octets(), words, 0),
             IpAddr::V6(v6) => self.v6.held.insert(v6.octets(), words, 0),
         })
@@ -68,7 +68,7 @@ impl Maps {
 
     /// Removes a held address.
     pub(super) fn release(&mut self, address: IpAddr) -> Result<(), Failure> {
-        gone(match address {
+        removal_result(match address {
             IpAddr::V4(v4) => self.v4.held.remove(&v4.octets()),
             IpAddr::V6(v6) => self.v6.held.remove(&v6.octets()),
         })
@@ -77,7 +77,7 @@ impl Maps {
     /// Puts a network on a list.
     pub(super) fn add(&mut self, list: Networks, net: IpNet) -> Result<Room, Failure> {
         let prefix = u32::from(net.prefix_len());
-        room(match net.network() {
+        insertion_result(match net.network() {
             IpAddr::V4(v4) => self.v4.list(list).insert(&Key::new(prefix, v4.octets()), 1, 0),
             IpAddr::V6(v6) => self.v6.list(list).insert(&Key::new(prefix, v6.octets()), 1, 0),
         })
@@ -86,18 +86,18 @@ impl Maps {
     /// Takes a network off a list.
     pub(super) fn remove(&mut self, list: Networks, net: IpNet) -> Result<(), Failure> {
         let prefix = u32::from(net.prefix_len());
-        gone(match net.network() {
+        removal_result(match net.network() {
             IpAddr::V4(v4) => self.v4.list(list).remove(&Key::new(prefix, v4.octets())),
             IpAddr::V6(v6) => self.v6.list(list).remove(&Key::new(prefix, v6.octets())),
         })
     }
 
-    /// Closes ports.
+    /// Writes the map of closed ports.
     pub(super) fn close(&mut self, ports: &Ports) -> Result<(), Failure> {
         self.closed_ports.set(0, ports, 0).map_err(Failure::of("close ports in the fast path"))
     }
 
-    /// One counter, of all processors together.
+    /// Sums one counter over all processors.
     pub(super) fn count(&self, index: u32) -> Result<Dropped, Failure> {
         let counts = self.counts.get(&index, 0).map_err(Failure::of("read the fast path's counters"))?;
         Ok(counts.iter().fold(Dropped::default(), |sum, [packets, bytes]| Dropped {
@@ -123,7 +123,7 @@ fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(ebpf: &mut Ebpf, name: &st
 }
 
 /// Converts the result of an insertion. A full map is not an error.
-fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
+fn insertion_result(inserted: Result<(), MapError>) -> Result<Room, Failure> {
     match inserted {
         Ok(()) => Ok(Room::Found),
         Err(MapError::SyscallError(error))
@@ -136,7 +136,7 @@ fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
 }
 
 /// Converts the result of a removal. A missing entry is not an error.
-fn gone(removed: Result<(), MapError>) -> Result<(), Failure> {
+fn removal_result(removed: Result<(), MapError>) -> Result<(), Failure> {
     match removed {
         Ok(()) | Err(MapError::KeyNotFound) => Ok(()),
         Err(MapError::SyscallError(error)) if is_any_errno(&error.io_error, &[Errno::NOENT]) => Ok(()),

@@ -18,14 +18,14 @@ use super::maps::{Maps, Ports, REASONS, Room, HoldValue};
 use super::{Attachment, Dropped, Failure, Hold, Networks, Reason, Scope, Verdict};
 use crate::firewall::{DeviceName, Link, links};
 
-/// `palisade_xdp.c`, compiled; nothing, if there was no clang.
+/// The compiled `palisade_xdp.c`; empty if the build had no clang.
 const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade_xdp.o"));
 /// The program for kernels since 5.18, and the one for those before.
 const PROGRAMS: [&str; 2] = ["palisade", "palisade_old"];
-/// Tolerated difference between an end and the desired one before it is written again; nftables'
-/// ends are read back in milliseconds.
+/// An expiry is written again only if it differs from the desired one by more than this. Expiries
+/// are read back from nftables in milliseconds.
 const TOLERANCE: Duration = Duration::from_secs(2);
-/// What the program answers (`XDP_DROP`).
+/// The program's return value `XDP_DROP`.
 const DROP: u32 = 1;
 
 /// The program with its maps, links and devices.
@@ -37,7 +37,7 @@ pub(super) struct Program {
     held: BTreeMap<IpAddr, Entry>,
     networks: BTreeMap<Networks, BTreeSet<IpNet>>,
     ports: Box<Ports>,
-    /// Addresses for which there was no room since the last convergence.
+    /// The addresses that did not fit into their map since the last convergence.
     without_room: BTreeSet<IpAddr>,
     networks_without_room: BTreeMap<Networks, usize>,
 }
@@ -50,10 +50,11 @@ struct Device {
     attached: Result<(XdpLinkId, XdpMode), String>,
 }
 
-/// How the program's maps say that an address is held.
+/// A dropped address's entry in the program's map.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Entry {
-    /// Nanoseconds of the monotonic clock; 0: not held for this reason.
+    /// The expiry for each reason, in nanoseconds of the monotonic clock; 0 if the reason does not
+    /// apply.
     until: [u64; REASONS],
     ports_only: u64,
 }
@@ -68,7 +69,7 @@ impl fmt::Debug for Program {
 }
 
 impl Program {
-    /// Brings the program into the kernel.
+    /// Loads the program into the kernel.
     pub(super) fn load() -> Result<Self, Failure> {
         if OBJECT.is_empty() {
             let cause = "this binary was built without clang".to_owned();
@@ -77,7 +78,7 @@ impl Program {
         // Before Linux 5.11, maps count as locked memory. A failure to raise that limit is ignored.
         let _raised = setrlimit(Resource::Memlock, Rlimit { current: None, maximum: None });
         let loading = Failure::of("bring the program into the kernel");
-        // `Ebpf::load` would read the kernel's description of its types twice.
+        // `Ebpf::load` would read the kernel's BTF twice.
         let mut ebpf = EbpfLoader::new().load(OBJECT).map_err(Failure::of("make the program's maps"))?;
         let mut outcome = Err(Failure { operation: "read the program", cause: "it is not there".to_owned() });
         for name in PROGRAMS {
@@ -339,7 +340,7 @@ const fn slot(reason: Reason) -> usize {
     }
 }
 
-/// The clock by which the program ends a hold.
+/// The monotonic clock in nanoseconds, which the program uses for expiries.
 fn monotonic() -> u64 {
     Duration::try_from(clock_gettime(ClockId::Monotonic)).map_or(0, nanoseconds)
 }

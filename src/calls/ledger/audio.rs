@@ -1,5 +1,5 @@
-//! Gives each counted stream its leg. The system's own port decides, since behind NAT a phone's
-//! SDP is wrong.
+//! Assigns each counted RTP stream to its leg. The match is by the system's own port, since behind
+//! NAT a phone's SDP is wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,18 +17,18 @@ use crate::timeline::Span;
 /// How much the clocks of messages and of audio may differ, and how long a phone may go on sending
 /// after a call.
 const SLACK: Duration = Duration::from_secs(2);
-/// The maximum number of legs that are tried for one port: the newest.
+/// The maximum number of legs that are tried for one port, newest first.
 const MAX_LEGS_OF_A_PORT: usize = 16;
 /// Audio from an address that no SDP names counts after this many packets, if no other audio comes.
 const UNNAMED_PACKETS: u32 = 50;
-/// The minimum number of peers whose bad audio blames the uplink. They must have two thirds of all
-/// legs, too.
+/// The uplink is blamed only if at least this many peers have bad audio, and they have two thirds
+/// of all legs.
 const UPLINK_PEERS: usize = 3;
 
 /// The number of a call, and the position of its leg.
 type LegIndex = (u64, usize);
 
-/// The last reading.
+/// The state from the last reading of the RTP counters.
 #[derive(Default)]
 pub(super) struct Readings {
     number: u64,
@@ -43,7 +43,7 @@ pub(super) struct Readings {
 struct Ports<'a>(BTreeMap<u16, Vec<LegIndex>>, &'a [IpAddr]);
 
 impl Ledger {
-    /// Takes a reading of the audio of the system with these addresses.
+    /// Applies a reading of the RTP counters of the system with these addresses.
     pub fn record_audio(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let ports = self.begin_reading(addresses);
         let reading = self.readings.number;
@@ -79,7 +79,7 @@ impl Ledger {
     fn record_reports(&mut self, audio: &ServerAudio, ports: &Ports<'_>, is_inbound: bool, now: Timestamp) {
         for (id, head) in &audio.reports {
             let at = now.before(Duration::from_micros(audio.now.saturating_sub(head.at)));
-            // RTCP has the ports of its audio, or the next ones.
+            // RTCP uses the ports of its RTP stream, or the next higher ones.
             let below = |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
             let ways =
                 [*id, StreamId { source: below(id.source), destination: below(id.destination), ..*id }];
@@ -138,7 +138,7 @@ impl Ledger {
         Some(fitting.max()?.3)
     }
 
-    /// A leg, whose call has been active at this time.
+    /// Returns a leg, and marks its call as active at this time.
     fn leg(&mut self, leg_index: LegIndex, at: Timestamp) -> Option<&mut Leg> {
         let (number, position) = leg_index;
         let call = self.calls.get_mut(&number)?;
@@ -243,7 +243,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     }
 }
 
-/// A carrier has several addresses, mostly in one /24 or /48.
+/// The /24 or /48 of an address. A carrier's addresses are mostly in one such network.
 const fn network_of(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(other_address) => IpAddr::V4(Ipv4Addr::from_bits(other_address.to_bits() >> 8 << 8)),

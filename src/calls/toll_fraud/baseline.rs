@@ -13,7 +13,7 @@ pub(super) const DAY: Duration = Duration::from_secs(86_400);
 /// The limits for costly destinations that are new to a system, in the order of [`TollLoad`]. A
 /// quarter of the system's peak is added.
 const LIMITS: Load = [10, 90, 5, 60, 400];
-/// All destinations together may have this many times these limits and the peak.
+/// The limit for all destinations together, as a multiple of [`LIMITS`] and of the peak.
 const FACTOR: u32 = 3;
 /// While the peak is not known, it is taken to be this many times the limits.
 const UNKNOWN_PEAK: u32 = 10;
@@ -23,8 +23,9 @@ const APART: Duration = Duration::from_secs(16 * 3_600);
 /// The interval at which the baseline is renewed. Each time, the peak may fall by a quarter.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
-/// This many calls of one caller to such destinations within a minute are a burst too. A stop takes
-/// a second or two, in which a program would get far beyond the limit of an hour.
+/// This many calls of one caller to new costly destinations within a minute are a burst too.
+/// Closing destinations takes a second or two, in which a dialler would get far beyond the hourly
+/// limit.
 const CALLS_A_MINUTE: u32 = 5;
 
 type Load = [u32; 5];
@@ -47,7 +48,7 @@ impl Charge {
     }
 }
 
-/// Which calls are too many.
+/// Which calls exceed their limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Excess {
     ToNewDestinations,
@@ -93,7 +94,8 @@ impl BaselineLearner {
         exceeded.chain(is_rapid.then_some(MINUTE)).min()
     }
 
-    /// Weighs the calls of the last day, and notes them if they are not too many.
+    /// Compares the calls of the last day with the limits, and records them for the baseline if
+    /// they are within.
     pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
         let all = load(calls.iter(), now);
         let is_learning = self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
@@ -115,10 +117,10 @@ impl BaselineLearner {
         excess
     }
 
-    /// Forgets what was learned from calls that may be a thief's.
+    /// Forgets what was learned from calls that may be fraudulent.
     pub(super) fn distrust(&mut self, now: Timestamp) {
         self.called.retain(|_, (first, _)| now.since(*first) >= DAY);
-        // Otherwise one earlier call and the thief's would make a destination usual.
+        // Otherwise one earlier call and a fraudulent one would make a destination usual.
         for (first, last) in self.called.values_mut() { *last = *first; }
         self.peak = Load::default();
     }

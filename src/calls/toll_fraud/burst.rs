@@ -9,7 +9,8 @@ use log_format::time::Timestamp;
 use super::baseline::BaselineLearner;
 use super::{TollCall, TollPolicy};
 
-/// The stop that these calls, which are in order, require; `None` if that of the log is enough.
+/// The destinations to close for these calls, which are in order; `None` if the stop in the log
+/// already covers them.
 pub(super) fn wider_stop(
     calls: &[&TollCall],
     baseline: &BaselineLearner,
@@ -61,7 +62,7 @@ fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Ve
     for call in recent.iter() { *counts.entry(call.charge.toll).or_default() += 1; }
     let first_call = |call: &TollCall| first_calls.get(&call.charge.toll).copied();
     let is_repeated = |call: &&&TollCall| counts.get(&call.charge.toll).is_some_and(|count| *count > 1);
-    // A thief who takes another country for each call has no destination that comes again.
+    // An attacker who calls another country each time has no repeated destination.
     let repeated = recent.iter().filter(is_repeated).max_by_key(|call| first_call(call));
     let Some(leading) = repeated.or(recent.last()) else { return Vec::new() };
     let began = repeated.and_then(|call| first_call(call));

@@ -22,7 +22,7 @@ const MAX_UNREADABLE: usize = 1_024;
 /// This many unreadable numbers within an hour are a burst.
 const BURST: usize = 10;
 
-/// What a plan is made of.
+/// The inputs from which the dial plan is built.
 #[derive(Default, PartialEq)]
 struct PlanInputs {
     home: Option<Country>,
@@ -33,7 +33,7 @@ struct PlanInputs {
 #[derive(Default)]
 pub(super) struct Reader {
     pub(super) known: Dialling,
-    /// Rises with each new plan.
+    /// The dial plan's version, which increases with each new plan.
     pub(super) version: u32,
     /// `None` while the plan is outdated.
     plan: Option<Plan>,
@@ -47,7 +47,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// Takes over what the log says, and makes the plan again if that has changed it.
+    /// Adopts the settings from the log, and rebuilds the dial plan if they have changed.
     pub(super) fn follow(&mut self, policy: &TollPolicy, now: Timestamp) {
         if self.known.at < policy.dialling.at {
             self.known.clone_from(&policy.dialling);
@@ -109,8 +109,8 @@ impl Reader {
         }
     }
 
-    /// Learns the home from the system's own number. The first one decides for good, so that a
-    /// thief cannot move the home.
+    /// Learns the home country from the system's own number. The first number decides permanently,
+    /// so that an attacker cannot change it.
     pub(super) fn learn_home(
         &mut self,
         own_numbers: [&str; 2],
@@ -216,8 +216,8 @@ impl Reader {
         spans.any(|((first, _), (last, _))| last.since(*first) < HOUR)
     }
 
-    /// Dates a change after the log's state. The log accepts only later changes, and another host's
-    /// clock may have dated that state.
+    /// Timestamps a change so that it is later than the log's state. The log accepts only later
+    /// changes, and that state may have been timestamped by another host's clock.
     fn touch(&mut self, now: Timestamp) {
         self.known.at = now.max(self.known.at.after(Duration::from_nanos(1)));
     }

@@ -12,7 +12,7 @@ const MAX_DIVERSIONS: usize = 256;
 pub(crate) struct Diversions {
     /// The diversions that wait, each with its target number.
     waiting: Vec<(Hop, String)>,
-    /// The Call-ID and the CSeq of the last ones.
+    /// The Call-ID and CSeq of the latest diversions.
     seen: VecDeque<(String, u32)>,
 }
 

@@ -9,7 +9,8 @@ use sensors::signalling::{Dialog, Hop};
 /// The pause after each of the first tries, and after later ones.
 const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
 const QUICK_TRIES: u32 = 5;
-/// This many requests over UDP are tried before the hook, whose system can answer a challenge.
+/// This many requests over UDP are tried first. Then the hook is used, since the system itself can
+/// answer a challenge.
 const TRIES_WITHOUT_HOOK: u32 = 2;
 
 pub(super) struct Ending {
@@ -22,7 +23,7 @@ pub(super) struct Ending {
 }
 
 impl Ending {
-    /// Adds the next try, if it is due.
+    /// Orders the next attempt to end the call, if it is due.
     pub(super) fn go_on(&mut self, orders: &mut TollOrders, now: Timestamp) {
         if now < self.due || orders.for_carriers.len().max(orders.for_hook.len()) >= TollOrders::MAX {
             return;
@@ -35,7 +36,8 @@ impl Ending {
         self.due = now.after(if self.tries < QUICK_TRIES { PAUSES[0] } else { PAUSES[1] });
     }
 
-    /// Once the carrier has confirmed the end, the server learns of it too, and frees its caller.
+    /// Ends the call at the server too, once the carrier has confirmed the end, so that the caller
+    /// is released.
     pub(super) fn finish(&self, orders: &mut TollOrders) {
         if self.tries != 0 { orders.for_server.extend(self.request(&self.dialog.for_system)); }
     }

@@ -45,8 +45,8 @@ fn draw(state: &mut u64, most: u64) -> u64 {
 }
 
 impl Office {
-    /// The second, the length and the number of each call, and whether it is domestic. They are
-    /// drawn in office hours, and one in fifty is a long conference.
+    /// The start in seconds, the length and the number of each call, and whether it is domestic.
+    /// The calls are generated within office hours, and one in fifty is a long conference.
     fn calls(&self, state: &mut u64) -> Vec<(u64, u64, String, bool)> {
         let starts =
             BTreeMap::from_iter(COUNTRIES.split_whitespace().filter_map(|entry| entry.split_once(':')));

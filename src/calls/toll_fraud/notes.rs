@@ -1,4 +1,4 @@
-//! Reports a fraud, and what becomes of it, to the log.
+//! Reports a fraud and its progress to the log.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ pub(super) struct ReportedFraud {
 }
 
 impl TollFraudDetector {
-    /// The note that begins a fraud, or says what has become of it.
+    /// The note that first reports a fraud, or updates its state.
     pub(super) fn report(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
         let is_stuck = self.calls.values().any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
         if self.reported.is_none() {
@@ -70,7 +70,7 @@ impl TollFraudDetector {
     }
 }
 
-/// The commonest ones first.
+/// The distinct values, most frequent first.
 fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
     let mut counts = BTreeMap::<T, usize>::new();
     for one in all { *counts.entry(one).or_default() += 1; }

@@ -35,7 +35,7 @@ pub struct EnumerateOptions {
     pub target: SocketAddr,
     /// The first number tried; the others follow.
     pub first: u32,
-    /// What to do when the server gives nothing away.
+    /// What to do when the server's responses do not reveal which accounts exist.
     pub persistence: Persistence,
 }
 
@@ -57,7 +57,7 @@ struct Search {
     /// The extension that each open branch asked for.
     asked: BTreeMap<String, String>,
     order: VecDeque<String>,
-    /// How an account that cannot exist is answered.
+    /// The status with which the server answers for an account that cannot exist.
     unknown: Option<u16>,
 }
 

@@ -101,7 +101,8 @@ impl Exchange {
         let _sent = self.socket.send_to(&attempt.datagram, target);
     }
 
-    /// Listens until the next request is due, and takes at least the answers that have arrived.
+    /// Listens until the next request is due, and processes at least the responses that have
+    /// already arrived.
     pub(super) fn listen(
         &mut self,
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
@@ -142,7 +143,7 @@ impl Exchange {
         let last = Instant::now() + LINGER;
         while !self.open.is_empty() && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
         {
-            self.wait_for_answer(clock::LOOK_UP, &mut receive)?;
+            self.wait_for_answer(clock::STOP_CHECK_INTERVAL, &mut receive)?;
         }
         Ok(AttackStats {
             sent: self.sent,
@@ -162,7 +163,7 @@ impl Exchange {
         receive: &mut impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<(), AttackError> {
         let mut buffer = [0; DATAGRAM_BYTES];
-        let wait = until.saturating_duration_since(Instant::now()).min(clock::LOOK_UP);
+        let wait = until.saturating_duration_since(Instant::now()).min(clock::STOP_CHECK_INTERVAL);
         if !clock::readable(&self.socket, wait).map_err(AttackError::Receive)? {
             return Ok(());
         }

@@ -22,7 +22,7 @@ const IDLE: Duration = Duration::from_millis(5);
 pub enum Tool {
     /// svcrack: one Call-ID, CSeq 2 for every guess, a fresh nonce for each.
     Svcrack,
-    /// `svcrack -n`: the same with the first nonce for all guesses.
+    /// `svcrack -n`: one Call-ID, CSeq 2, and the first nonce for all guesses.
     SvcrackOneNonce,
     /// An agent that calls itself FPBX: each guess is a transaction of its own, challenge first.
     Fpbx,
@@ -35,7 +35,7 @@ pub enum Wordlist {
     /// Numbers from `first`, with at least this many digits, until the attack ends.
     Numbers {
         first: u32,
-        /// Shorter ones get zeros in front.
+        /// The minimum number of digits. Shorter numbers are padded with leading zeros.
         digits: usize,
     },
 }
@@ -105,9 +105,9 @@ struct Guesser<'a> {
     options: &'a GuessOptions,
     ends: Ends,
     call_id: String,
-    /// Guesses made.
+    /// The number of guesses so far.
     guesses: u32,
-    /// Transactions begun.
+    /// The number of transactions so far.
     serial: u32,
     /// Challenges to be answered with guesses, the newest last.
     kept: Vec<SavedChallenge>,

@@ -40,7 +40,7 @@ impl SavedChallenge {
 pub(super) struct Guess<'a> {
     pub(super) kept: &'a SavedChallenge,
     pub(super) password: &'a str,
-    /// Which guess of the run it is, from 1.
+    /// The number of this guess within the run, from 1.
     pub(super) count: u32,
 }
 

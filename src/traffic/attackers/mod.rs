@@ -44,7 +44,7 @@ pub enum Ended {
     Found,
     /// No more answers came.
     Silence,
-    /// The server gives nothing away.
+    /// The server's responses do not reveal which accounts exist.
     Hopeless,
     /// The attacker was asked to stop.
     Stopped,
@@ -57,7 +57,7 @@ pub struct AttackStats {
     pub sent: u64,
     /// Requests that were answered.
     pub answered: u64,
-    /// Requests that were not.
+    /// Requests without a response.
     pub unanswered: u64,
     /// Credentials that were refused.
     pub rejected: u64,
@@ -70,16 +70,16 @@ pub struct AttackStats {
 /// The maximum number of findings that are kept: more than a demo has accounts.
 pub const FOUND: usize = 1_000;
 
-/// What an attacker could not do.
+/// An error of an attacker.
 #[derive(Debug, thiserror::Error)]
 pub enum AttackError {
-    /// The source cannot be used.
+    /// The source address cannot be bound.
     #[error("attack from {0}")]
     Bind(SocketAddr, #[source] io::Error),
-    /// No randomness.
+    /// The random number generator cannot be seeded.
     #[error("draw the attacker's seed")]
     Seed(#[source] io::Error),
-    /// The socket broke.
+    /// Receiving from the socket failed.
     #[error("listen for answers")]
     Receive(#[source] io::Error),
 }

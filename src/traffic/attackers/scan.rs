@@ -13,7 +13,7 @@ pub struct ScanOptions {
     pub attack: AttackOptions,
     /// The addresses, in order.
     pub targets: Vec<SocketAddr>,
-    /// How many times to go through them.
+    /// How many times each target is probed.
     pub rounds: u32,
 }
 

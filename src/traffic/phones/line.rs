@@ -29,7 +29,7 @@ pub struct Calls {
     pub talk: Duration,
     /// The time before each call.
     pub pause: Duration,
-    /// The share of its audio that every second phone loses, as on bad Wi-Fi.
+    /// The percentage of its audio that every second phone loses, as on bad Wi-Fi.
     pub loss_percent: u32,
 }
 
@@ -132,7 +132,7 @@ impl Line {
         (self.plan.loss_percent <= self.prng.next_u32() % 100).then_some(packet)
     }
 
-    /// Takes a datagram and returns those to send; `None` if it is not about a call.
+    /// Processes a datagram and returns those to send; `None` if it is not about a call.
     pub(super) fn receive(&mut self, datagram: &[u8], now: Timestamp) -> Option<Vec<Outgoing>> {
         let message = sip::parse(datagram).ok()?;
         let cseq = message.cseq().filter(|cseq| matches!(cseq.method, b"INVITE" | b"ACK" | b"BYE"))?;

@@ -36,13 +36,13 @@ const USER_AGENT: &str = "Yealink SIP-T46U 108.86.0.45";
 pub struct PhoneOptions {
     pub account: String,
     pub password: String,
-    /// The name after the `@`.
+    /// The SIP domain.
     pub domain: String,
-    /// Where the phone can be reached; behind a NAT a private address stands here.
+    /// The address in the phone's Contact. Behind NAT, it is a private one.
     pub contact: SocketAddr,
     /// Time from one registration to the next.
     pub interval: Duration,
-    /// Time between blank lines, if any.
+    /// The interval of CRLF keepalives; `None` sends none.
     pub keep_alive: Option<Duration>,
 }
 
@@ -57,11 +57,11 @@ pub struct PhoneStats {
     pub silences: u64,
     /// Challenges that were answered.
     pub challenges: u64,
-    /// Of these, challenges that called the nonce stale.
+    /// The challenges among them that had `stale=true`.
     pub stale: u64,
     /// OPTIONS requests that were answered.
     pub options: u64,
-    /// Blank lines sent.
+    /// CRLF keepalives that were sent.
     pub keep_alives: u64,
 }
 
@@ -102,10 +102,10 @@ struct PendingRequest {
     again_at: Timestamp,
 }
 
-/// What a REGISTER carried.
+/// The credentials that a REGISTER carried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Proof {
-    /// No credentials, or an old nonce's: a challenge is natural.
+    /// No credentials, or credentials with an old nonce, so a challenge is expected.
     None,
     /// Credentials for the challenge just received: another challenge is a refusal, unless it says
     /// stale.
@@ -146,7 +146,7 @@ impl Phone {
         self.next_keep_alive.map_or(turn, |at| at.min(turn))
     }
 
-    /// Does what is due and gives the datagrams to send.
+    /// Does what is due and returns the datagrams to send.
     pub fn poll(&mut self, now: Timestamp) -> Vec<Vec<u8>> {
         let mut out = Vec::new();
         if let (Some(at), Some(every)) = (self.next_keep_alive, self.options.keep_alive)
@@ -173,7 +173,7 @@ impl Phone {
         out
     }
 
-    /// Takes a datagram and gives the one to send.
+    /// Processes a datagram and returns the one to send.
     pub fn receive(&mut self, datagram: &[u8], now: Timestamp) -> Option<Vec<u8>> {
         let message = sip::parse(datagram).ok()?;
         match message.method() {
@@ -319,7 +319,8 @@ mod tests {
         Registrar::new(RegistrarOptions { accounts, nonce_lifetime, ..Default::default() }, Prng::new(4))
     }
 
-    /// Lets both talk until the phone has nothing to say, and gives the answers' first lines.
+    /// Exchanges messages until the phone has nothing to send, and returns the responses' first
+    /// lines.
     fn talk(phone: &mut Phone, registrar: &mut Registrar, now: Timestamp) -> Vec<String> {
         let mut heard = Vec::new();
         let mut turn = phone.poll(now).pop();

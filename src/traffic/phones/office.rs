@@ -18,34 +18,33 @@ use super::{Phone, PhoneStats, PhoneOptions};
 
 /// The maximum number of phones in an office. Each has a thread that mostly sleeps.
 pub const PHONES: u32 = 500;
-/// Stack of a phone's thread; it holds one datagram.
+/// The stack size of a phone's thread, which holds one datagram.
 const STACK_BYTES: usize = 256 << 10;
-/// Longest datagram a phone takes.
+/// The size of a phone's receive buffer.
 const DATAGRAM_BYTES: usize = 4 << 10;
 /// The maximum number of audio packets that a phone reads in one iteration: those of a second.
-const HEARD_AT_ONCE: usize = 50;
-/// Longest sleep before a phone checks its stop flag; half a second of a hundred phones is little
-/// work.
-const LOOK_UP: Duration = Duration::from_millis(500);
+const MAX_AUDIO_PACKETS_AT_ONCE: usize = 50;
+/// The longest sleep before a phone checks its stop flag. At half a second, even a hundred phones
+/// cause little work.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The settings of an office.
 #[derive(Debug, Clone)]
 pub struct OfficeOptions {
-    /// The one address of all phones.
+    /// The address that all phones share.
     pub address: IpAddr,
-    /// The first phone's port; the others follow. 0: free ports.
+    /// The first phone's port; the others follow. With 0, the kernel chooses free ports.
     pub first_port: u16,
-    /// How many; at most [`PHONES`].
+    /// The number of phones, at most [`PHONES`].
     pub phones: u32,
     /// The first account's number; the passwords are those of [`password_of`].
     pub first_account: u32,
-    /// The name after the `@`.
+    /// The SIP domain.
     pub domain: String,
-    /// Where they register.
     pub registrar: SocketAddr,
     /// Time from one registration to the next.
     pub interval: Duration,
-    /// Time between blank lines, if any.
+    /// The interval of CRLF keepalives; `None` sends none.
     pub keep_alive: Option<Duration>,
     /// Time over which the first registrations are spread.
     pub spread: Duration,
@@ -62,12 +61,12 @@ pub struct OfficeStats {
     pub rings: u64,
     /// Packets of audio that have reached a phone.
     pub heard: u64,
-    /// Everything else that they did.
+    /// The sum of the phones' other statistics.
     #[serde(flatten)]
     pub sum: PhoneStats,
 }
 
-/// Why an office did not open, or closed.
+/// Why an office's phones could not start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum OfficeError {
     /// Too many phones.
@@ -76,10 +75,10 @@ pub enum OfficeError {
     /// A port cannot be used.
     #[error("give a phone the port {0}")]
     Bind(SocketAddr, #[source] io::Error),
-    /// No randomness.
+    /// The random number generator cannot be seeded.
     #[error("draw the office's seed")]
     Seed(#[source] io::Error),
-    /// No thread.
+    /// A thread cannot be started.
     #[error("start a phone")]
     Start(#[source] io::Error),
     /// A socket broke.
@@ -134,7 +133,7 @@ impl Office {
                 })
                 .collect();
             let threads = started.inspect_err(|_| stop.end()).map_err(OfficeError::Start)?;
-            while !stop.wait(clock::LOOK_UP) {
+            while !stop.wait(clock::STOP_CHECK_INTERVAL) {
                 if stop.report_wanted() {
                     report(self.stats());
                 }
@@ -234,7 +233,7 @@ impl Handset {
 impl PhoneSocket {
     fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
         let broken = |error| OfficeError::Socket(self.local, error);
-        self.socket.set_read_timeout(Some(LOOK_UP)).map_err(broken)?;
+        self.socket.set_read_timeout(Some(STOP_CHECK_INTERVAL)).map_err(broken)?;
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
             let now = clock::now();
@@ -261,13 +260,14 @@ impl PhoneSocket {
         Ok(())
     }
 
-    /// Sends what the line has due, and listens. Returns when its next packet of audio is due.
+    /// Sends the line's due packets, and reads the received audio. Returns when the next audio
+    /// packet is due.
     fn talk(&self, registrar: SocketAddr, now: Timestamp) -> Option<Timestamp> {
         let mut handset = self.handset()?;
         if let Some(outgoing) = handset.line.poll(now) {
             handset.send(outgoing, &self.socket, registrar);
         }
-        for _ in 0..HEARD_AT_ONCE {
+        for _ in 0..MAX_AUDIO_PACKETS_AT_ONCE {
             if handset.audio.recv(&mut [0]).is_err() { break; }
             handset.heard += 1;
         }
@@ -291,5 +291,5 @@ impl PhoneSocket {
 
 /// How long a phone may sleep.
 fn sleep_time(now: Timestamp, wake: Timestamp) -> Duration {
-    wake.since(now).min(LOOK_UP)
+    wake.since(now).min(STOP_CHECK_INTERVAL)
 }

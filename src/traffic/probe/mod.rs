@@ -33,9 +33,9 @@ impl fmt::Display for RunId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProbeNumber(pub u32);
 
-/// How each datagram begins. No phone is called so.
+/// The prefix of every probe. No phone has this user name.
 const OPENING: &[u8] = b"OPTIONS sip:palisade-probe@";
-/// Where run and number are written.
+/// The header that carries the run and the number.
 const IDENTITY: &[u8] = b"\r\nCall-ID: ";
 
 /// The datagram of one number.

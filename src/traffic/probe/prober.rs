@@ -20,8 +20,8 @@ use super::{ProbeNumber, RunId, datagram};
 pub const NUMBERS: u32 = 1_500_000;
 /// The default pace, the resolution of the measurement.
 pub const PACE: Duration = Duration::from_micros(200);
-/// A sender that was kept waiting for longer than this does not catch up: a burst would be dropped
-/// at the sink.
+/// A sender that was delayed for longer than this does not catch up, because a burst would be
+/// dropped at the sink.
 const CATCH_UP: Duration = Duration::from_millis(10);
 
 /// What to probe.
@@ -33,9 +33,9 @@ pub struct ProberOptions {
     pub source: SocketAddr,
     /// The sinks.
     pub targets: Vec<SocketAddr>,
-    /// Time from one number to the next.
+    /// The interval between two probes.
     pub pace: Duration,
-    /// Numbers to send at most; capped at [`NUMBERS`].
+    /// The maximum number of probes for each target; capped at [`NUMBERS`].
     pub numbers: u32,
 }
 

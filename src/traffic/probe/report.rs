@@ -9,14 +9,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{ProbeNumber, RunId};
 
-/// When each number was sent to one target: index = number.
+/// The send times of the probes to one target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SentTimes {
     /// The prober's run.
     pub run: RunId,
-    /// Where they were sent.
     pub target: SocketAddr,
-    /// When, from number 0 on.
+    /// The send time of each probe, indexed by its number.
     pub at: Vec<Timestamp>,
 }
 
@@ -31,18 +30,17 @@ impl SentTimes {
 pub struct Arrived {
     /// The prober's run.
     pub run: RunId,
-    /// Where they arrived.
     pub sink: SocketAddr,
-    /// Unbroken stretches, first and last number, in order of arrival.
+    /// The unbroken ranges of numbers that arrived, each as first and last, in order of arrival.
     pub stretches: Vec<(ProbeNumber, ProbeNumber)>,
 }
 
-/// When a block took hold of one host.
+/// When a block took effect at one host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FirstDrop {
-    /// The first number after the tip from which on none arrived.
+    /// The first probe after the tip such that neither it nor any later one arrived.
     pub number: ProbeNumber,
-    /// From the tip to the sending of that number.
+    /// The time from the tip until that probe was sent.
     pub delay: Duration,
     /// The count of earlier numbers that were lost although nothing dropped them, as happens on a
     /// busy machine. It is the noise of the measurement.

@@ -14,7 +14,7 @@ const RUNS: usize = 1_024;
 /// Unbroken stretches remembered for a run: every second number lost for six seconds. Later ones
 /// count as lost.
 const STRETCHES: usize = 16_384;
-/// Longest datagram looked at; a probe has about 350 bytes.
+/// The size of the receive buffer; a probe has about 350 bytes.
 const DATAGRAM_BYTES: usize = 2_048;
 /// Datagrams that are read after the stop: more than a socket's buffer holds.
 const MOST_WAITING: usize = 65_536;
@@ -55,8 +55,8 @@ impl Arrivals {
         true
     }
 
-    /// Empties a socket at its end. On a busy machine the last probes still wait there, and would
-    /// look dropped.
+    /// Drains the socket when the sink stops. On a busy machine the last probes are still queued
+    /// there, and would look dropped.
     pub(crate) fn observe_waiting(&mut self, socket: &UdpSocket) -> io::Result<()> {
         socket.set_nonblocking(true)?;
         let mut buffer = [0; DATAGRAM_BYTES];

@@ -27,11 +27,12 @@ use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
 use super::{ACCOUNTS, Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword};
 
-/// Sources whose rejections are counted; the first ones stay. A demo has a few dozen.
+/// The maximum number of sources whose rejections are counted; later ones are not. A demo has a few
+/// dozen.
 const SOURCES: usize = 65_536;
-/// Contacts of one account: a person with several phones.
+/// The maximum number of contacts of one account, such as a person with several phones.
 const CONTACTS: usize = 16;
-/// Longest validity a phone gets.
+/// The longest expiry that a phone is granted.
 const LONGEST_BINDING: Duration = Duration::from_secs(3_600);
 /// The name in the Server header.
 const SERVER: &str = "palisade demo registrar";
@@ -52,19 +53,19 @@ pub struct Registrar {
 
 #[derive(Debug, Clone, Copy)]
 struct Binding {
-    /// Where the contact's REGISTER came from. Behind a NAT, that is the only way back.
+    /// The source of the contact's REGISTER. Behind NAT, the phone can be reached only there.
     source: SocketAddr,
     /// The registrar's address to which the REGISTER was sent.
     local: SocketAddr,
     until: Timestamp,
 }
 
-/// What one datagram led to.
+/// The result of handling one datagram.
 #[derive(Debug, Default)]
 pub struct Handled {
-    /// To be sent back to the source.
+    /// The response to send back to the source.
     pub answer: Option<Vec<u8>>,
-    /// To be reported.
+    /// An incident to report.
     pub incident: Option<Incident>,
     /// The phone to which this call is to be connected. The answer is sent only if that fails.
     pub callee: Option<SocketAddr>,
@@ -84,7 +85,7 @@ pub struct OwnRequest {
 #[derive(Debug, Clone, Copy)]
 pub struct Arrival {
     pub source: SocketAddr,
-    /// The address that received it.
+    /// The local address that received the datagram.
     pub local: SocketAddr,
     pub at: Timestamp,
 }
@@ -124,7 +125,7 @@ impl Registrar {
         self.bindings.values().flat_map(BTreeMap::values).filter(|binding| now < binding.until).count()
     }
 
-    /// Takes one datagram.
+    /// Handles one datagram.
     pub fn handle(&mut self, arrival: Arrival, datagram: &[u8]) -> Handled {
         self.stats.received += 1;
         if datagram.iter().all(|byte| matches!(byte, b'\r' | b'\n' | 0)) {
@@ -184,7 +185,7 @@ impl Registrar {
             return self.not_found(arrival, message, account);
         }
         match self.judge(message, arrival.at) {
-            // The password of another account does not open this one.
+            // Another account's password is not valid for this one.
             Verdict::Right(user) if user != account => self.reject(arrival, message, user),
             Verdict::Right(_) => self.bind(arrival, message, account),
             Verdict::Stale => self.stale(arrival, message),

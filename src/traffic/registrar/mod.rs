@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 /// The maximum number of accounts; a demo has a few hundred.
 pub const ACCOUNTS: usize = 10_000;
 
-/// What a wrong password gets.
+/// The response to a wrong password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WrongPassword {
     /// 401 and a fresh challenge, as Kamailio and Asterisk do.
@@ -34,7 +34,7 @@ pub enum WrongPassword {
     Forbid,
 }
 
-/// What an account that does not exist gets.
+/// The response to a request for an account that does not exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnknownUser {
     /// The same as a wrong password, so that the answer does not reveal which accounts exist.
@@ -91,7 +91,7 @@ pub enum Incident {
     Rejected {
         source: IpAddr,
         account: String,
-        /// The answer.
+        /// The status of the response.
         status: u16,
         /// The number of this rejection among those of its source, from 1. The tenth triggers a
         /// rule with a limit of ten.
@@ -128,13 +128,13 @@ pub struct RegistrarStats {
     pub challenged: u64,
     /// Credentials that were wrong.
     pub rejected: u64,
-    /// Right credentials over an old nonce.
+    /// Correct credentials with an expired nonce.
     pub stale: u64,
-    /// Answers 404.
+    /// 404 responses.
     pub not_found: u64,
     /// OPTIONS answered.
     pub options: u64,
-    /// Keep-alives of blanks.
+    /// CRLF keepalives.
     pub keep_alives: u64,
     /// Own OPTIONS requests that were answered.
     pub alive: u64,

@@ -1,4 +1,4 @@
-//! The nonces a registrar has given out.
+//! The nonces that a registrar has issued.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -14,9 +14,9 @@ const NONCES: usize = 65_536;
 /// Whether a nonce in credentials is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NonceState {
-    /// Given out and young enough.
+    /// The nonce was issued and has not expired.
     Fresh,
-    /// Too old, forgotten, or never given out.
+    /// The nonce has expired, was forgotten, or was never issued.
     Stale,
 }
 
@@ -33,7 +33,7 @@ impl Nonces {
         Self { lifetime, expiry: BTreeMap::new(), order: VecDeque::new() }
     }
 
-    /// A nonce that was not used before.
+    /// Issues a new nonce.
     pub(super) fn give(&mut self, prng: &mut Prng, now: Timestamp) -> String {
         let nonce = prng.hex_32();
         self.expiry.insert(nonce.clone(), now.after(self.lifetime));

@@ -17,11 +17,12 @@ use super::core::{Arrival, Registrar};
 use super::switchboard::Switchboard;
 use super::{Incident, RegistrarStats, RegistrarOptions};
 
-/// Addresses one registrar listens on: IPv4 and IPv6 of a few interfaces.
+/// The maximum number of addresses that one registrar listens on: IPv4 and IPv6 of a few
+/// interfaces.
 const SOCKETS: usize = 8;
-/// Longest datagram taken: no SIP message of the demo comes near it.
+/// The size of the receive buffer, far more than any SIP message of the demo needs.
 const DATAGRAM_BYTES: usize = 16 << 10;
-/// How often bindings are looked through for what is due.
+/// How often the bindings are checked for due work.
 const HOUSEKEEPING: Duration = Duration::from_millis(50);
 
 /// What a running registrar reports, as one JSON line each.
@@ -48,7 +49,7 @@ pub enum ServerError {
     /// An address cannot be used.
     #[error("listen on {0}")]
     Listen(SocketAddr, #[source] io::Error),
-    /// No randomness.
+    /// The random number generator cannot be seeded.
     #[error("draw the registrar's seed")]
     Seed(#[source] io::Error),
     /// A socket broke.
@@ -169,7 +170,8 @@ impl RegistrarServer {
             .map_err(|error| ServerError::Receive(port.local, error))
     }
 
-    /// Sends a message of a call on to its other phone. Returns whether it is one.
+    /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
+    /// call.
     fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
         let Some((message, phone)) = held(&port.calls).pass(arrival, datagram) else { return false };
         self.record(clock::now(), (port.local, phone), &message);

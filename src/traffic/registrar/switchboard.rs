@@ -19,11 +19,11 @@ use super::super::wire::text;
 use super::super::{clock, sdp};
 use super::core::Arrival;
 
-/// Calls at once; each has two threads.
+/// The maximum number of simultaneous calls; each has two threads.
 const MAX_CALLS: usize = 16;
-/// A call is forgotten after this many waits of [`clock::LOOK_UP`] without audio: a minute.
+/// A call is forgotten after a minute without audio, counted in [`clock::STOP_CHECK_INTERVAL`]s.
 const MAX_SILENT_WAITS: u32 = 1_200;
-/// Longest packet of audio that is carried.
+/// The maximum size of a relayed audio packet.
 const PACKET_BYTES: usize = 1_500;
 
 /// The calls in progress, by their Call-ID.
@@ -45,8 +45,8 @@ struct Leg {
 }
 
 impl Switchboard {
-    /// Begins the call of an INVITE, which [`Self::pass`] then takes. Returns `None` if there are
-    /// too many calls.
+    /// Sets up the call of an INVITE, which [`Self::pass`] then forwards. Returns `None` if there
+    /// are too many calls.
     pub(super) fn connect(&mut self, invite: &[u8], caller: SocketAddr, callee: SocketAddr) -> Option<()> {
         self.0.retain(|_, call| !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished));
         let id = sip::parse(invite).ok()?.call_id()?;
@@ -57,7 +57,7 @@ impl Switchboard {
         Some(())
     }
 
-    /// What to send where, if the datagram is from a phone of a call.
+    /// The message to forward and its destination, if the datagram is from a phone in a call.
     pub(super) fn pass(&self, arrival: Arrival, datagram: &[u8]) -> Option<(Vec<u8>, SocketAddr)> {
         if self.0.is_empty() {
             return None;
@@ -150,7 +150,7 @@ impl Leg {
     }
 }
 
-/// Carries one direction of a call's audio.
+/// Relays one direction of a call's audio.
 fn carry(from: &UdpSocket, to: &UdpSocket, stop: &Stop) {
     let mut packet = [0; PACKET_BYTES];
     let mut silent_waits = 0;

@@ -20,7 +20,7 @@ pub(super) struct Echo {
     /// The packets with the tone, and their samples. A server may choose another packet size.
     tone_packets: u32,
     tone_samples: u32,
-    /// The arrival and the timestamp of the last of them.
+    /// The arrival time and the RTP timestamp of the last packet with the tone.
     last: Option<(Duration, u32)>,
     variation: Duration,
 }

@@ -14,7 +14,7 @@ use crate::{clock, sdp};
 
 /// The first wait for a response (RFC 3261, T1). It doubles with each repetition.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// A longer message is cut.
+/// The size of the receive buffer. A longer message is truncated.
 const MAX_MESSAGE_BYTES: usize = 8_192;
 const USER_AGENT: &str = "Palisade test call";
 
@@ -194,7 +194,8 @@ impl<'a> UserAgent<'a> {
         }
     }
 
-    /// Only the ACK of a refusal belongs to the transaction of its INVITE (RFC 3261, 17.1.1.3).
+    /// Sends the ACK. Only that of a refusal belongs to the transaction of its INVITE (RFC 3261,
+    /// 17.1.1.3).
     fn acknowledge(
         &mut self,
         dialog: &mut Dialog,
@@ -278,7 +279,7 @@ impl<'a> UserAgent<'a> {
     }
 }
 
-/// The address as it stands in a URI.
+/// Formats the address for a URI.
 fn host_of(server: SocketAddr) -> String {
     if server.is_ipv4() { server.ip().to_string() } else { format!("[{}]", server.ip()) }
 }

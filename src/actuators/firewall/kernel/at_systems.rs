@@ -59,7 +59,7 @@ impl Kernel {
 }
 
 impl Batch {
-    /// Blocks a source at a system; a block that lasts no time is taken back.
+    /// Blocks a source at a system. A duration of zero removes the block.
     pub(super) fn block_at_system(&mut self, at: AtSystem, lasts: Duration) {
         self.intend(block(at), timeout(lasts));
     }
@@ -113,7 +113,7 @@ fn exception(phone: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
     element(List::SparedPhones, phone, system)
 }
 
-/// `None` if no packet can have both addresses.
+/// The set and the element for a source at a system; `None` if no packet can have both addresses.
 fn element(list: List, source: SocketAddr, system: IpAddr) -> Option<(SetId, Single)> {
     let address = source.ip().to_canonical();
     let family = Family::of(system);

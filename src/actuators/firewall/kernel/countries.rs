@@ -19,7 +19,8 @@ use super::Kernel;
 pub(super) struct Countries {
     wanted: BTreeSet<(SetId, Range)>,
     held: BTreeSet<(SetId, Range)>,
-    /// The count of foreign changes at which `held` was accurate; `None` if it may not be.
+    /// The count of other programs' changes at which `held` was accurate; `None` if it may be
+    /// stale.
     known_at: Option<u32>,
     /// The edits that lead from the held ranges to the desired ones. Removals precede additions,
     /// because ranges may overlap.
@@ -62,7 +63,7 @@ impl Kernel {
         self.countries.plan();
     }
 
-    /// Makes sure that what the kernel holds is known, and plans what is still to do.
+    /// Reads the kernel's ranges back if they may have changed, and plans the remaining edits.
     pub(super) fn converge_countries(&mut self) -> Result<(), NetlinkError> {
         let before = self.netlink.foreign_changes()?;
         if self.countries.known_at == Some(before) {

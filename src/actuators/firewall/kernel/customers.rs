@@ -173,7 +173,7 @@ impl Kernel {
         Ok(Installed { chains, sets: sets.filter(|name| is_of_customers(name)).collect() })
     }
 
-    /// One transaction that adds and rewrites, and empties the chains that are not wanted.
+    /// Builds one transaction that adds and rewrites chains, and empties the unwanted ones.
     fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
         let at = self.table_text();

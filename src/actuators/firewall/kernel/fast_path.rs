@@ -1,4 +1,4 @@
-//! Keeps the fast path in step with the sets: it holds what nftables holds, as far as it has room.
+//! Keeps the fast path (XDP) in sync with the nftables sets, as far as its maps have capacity.
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -83,7 +83,7 @@ impl Kernel {
         self.fast_path.attach(&self.coverage.fast);
     }
 
-    /// Makes the fast path hold the networks of the lists.
+    /// Copies the networks of the lists to the fast path.
     fn fast_path_follows_networks(&mut self) {
         let of_both = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
             Family::ALL.into_iter().flat_map(|family| networks(&ranges(family), family)).collect()
@@ -158,7 +158,7 @@ fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
     Some(until.since(now)).filter(|left| !left.is_zero()).map(Some)
 }
 
-/// Ranges as the fewest networks.
+/// Converts ranges into the fewest networks that cover them.
 fn networks(ranges: &Ranges, family: Family) -> Vec<IpNet> {
     let v4 = |number| Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX));
     let subnets = |Range { first, last, .. }| match family {

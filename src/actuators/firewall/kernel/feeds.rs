@@ -18,8 +18,8 @@ use super::super::wire::{ElementStep, Step};
 use super::super::{FirewallError, inspect};
 use super::{Kernel, plan_ranges};
 
-/// The number of addresses in one chunk. It takes about a millisecond, and one message holds this
-/// many of IPv6.
+/// The number of addresses in one chunk. Loading it takes about a millisecond, and this many IPv6
+/// addresses fit into one message.
 const CHUNK: usize = 2_000;
 
 /// The state of loading the feeds into the kernel.
@@ -35,7 +35,7 @@ pub(super) struct Feeds {
 struct FeedLoad {
     from: Arc<Dropped>,
     to: Arc<Dropped>,
-    /// How far each list is compared.
+    /// The progress of comparing the old list with the new one, for each family.
     v4: Compared,
     v6: Compared,
 }
@@ -94,10 +94,10 @@ impl Kernel {
                 FeedLoad { to: Arc::clone(&wanted), ..FeedLoad::default() }
             }
         };
-        let mut steps = load.piece();
+        let mut steps = load.next_chunk();
         if steps.is_empty() && !Arc::ptr_eq(&load.to, &wanted) {
             load = FeedLoad { from: load.to, to: wanted, ..FeedLoad::default() };
-            steps = load.piece();
+            steps = load.next_chunk();
         }
         // After a failure the contents are unknown, and everything is loaded again.
         let refused = |source| TransactionError::Refused { set: "feeds", source };
@@ -119,7 +119,7 @@ impl Kernel {
 
 impl FeedLoad {
     /// The next chunk of differences: the removals and the additions of each family.
-    fn piece(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
+    fn next_chunk(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
         let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, CHUNK);
         let left = CHUNK.saturating_sub(v4.gone.len() + v4.new.len());
         let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, left);

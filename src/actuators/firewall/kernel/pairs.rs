@@ -35,7 +35,6 @@ impl Kernel {
 }
 
 impl Batch {
-    /// Takes the block of a pair back.
     pub(super) fn unblock_pair(&mut self, pair: Pair) {
         self.wanted.extend(element(pair).map(|(set, single)| ((set, single.into()), Intent::Absent)));
     }

@@ -1,5 +1,5 @@
-//! Makes the table what the layout asks for on the devices that are there, and carries elements
-//! over.
+//! Creates or repairs the table to match the layout and the existing devices, and preserves its
+//! elements.
 
 use super::super::coverage::Coverage;
 use super::super::inspect::{self, Comparison, Owner};
@@ -15,8 +15,8 @@ use super::{Kernel, SHORTEST};
 const MAX_TRIES: u32 = 4;
 
 impl Kernel {
-    /// Makes the table what the layout asks for. What is there already stays, elements and counts
-    /// included.
+    /// Makes the table match the layout. What already matches is kept, including elements and
+    /// counters.
     pub(super) fn ensure(&mut self) -> Result<TableState, FirewallError> {
         for _ in 1..MAX_TRIES {
             let before = self.coverage.clone();
@@ -73,7 +73,7 @@ impl Kernel {
         if installed == Some(Comparison::Intact) && former != Owner::Ours {
             return Ok(TableState::Intact);
         }
-        let script = self.rebuilding(installed, former).map_err(reading)?;
+        let script = self.rebuild_script(installed, former).map_err(reading)?;
         let keeps_sets = installed == Some(Comparison::RulesDiffer) && former != Owner::Ours;
         if !keeps_sets {
             self.mirror.invalidate();
@@ -88,9 +88,9 @@ impl Kernel {
         Ok(TableState::Rebuilt)
     }
 
-    /// One transaction that makes the table right, and carries elements over where sets have to be
-    /// rebuilt.
-    fn rebuilding(&mut self, installed: Option<Comparison>, former: Owner) -> Result<Script, NetlinkError> {
+    /// Builds one transaction that repairs the table, and copies elements over where sets have to
+    /// be rebuilt.
+    fn rebuild_script(&mut self, installed: Option<Comparison>, former: Owner) -> Result<Script, NetlinkError> {
         let Self { netlink, layout, .. } = self;
         let table_ref = inspect::table_ref(layout);
         let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
@@ -113,15 +113,15 @@ impl Kernel {
             // The elements of countries are not carried over: they are many, and are loaded again
             // in steps.
             for set in SetId::ALL.into_iter().filter(|set| set.list != List::Countries) {
-                script.elements(layout, set, &carried(netlink, source, set)?);
+                script.elements(layout, set, &read_elements(netlink, source, set)?);
             }
         }
         Ok(script)
     }
 }
 
-/// The elements of a set, to be carried to its successor.
-fn carried(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Result<Vec<Element>, NetlinkError> {
+/// Reads the elements of a set, so that they can be copied into the rebuilt one.
+fn read_elements(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Result<Vec<Element>, NetlinkError> {
     if set.holds() == Holds::Ranges {
         let ranges = inspect::ranges(netlink, from, set)?;
         return Ok(ranges.into_iter().map(|range| Element { range, timeout: None }).collect());
