@@ -10,15 +10,15 @@ use crate::{EpochToken, RunConfig};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum MigrationRequest {
-    /// Fails with the reason if this machine could not continue in the named pool. It changes
-    /// nothing.
+    /// Fails with the reason if this VM could not continue in the named pool. Changes nothing.
     Check(String, Box<Hardware>),
     /// Waits for the end of a [`MigrationSession::Receive`] of this epoch or the one before, and
-    /// removes a machine that has not run here. Answered by [`crate::EngineResponse::Arrived`].
+    /// removes the VM if it has not run here. Answered by [`crate::EngineResponse::Arrived`].
     Conclude(EpochToken),
 }
 
-/// A session of a live move. The host hands the data frames of each side to the other, unread.
+/// A session of a live move. The host relays the data frames between the two sides without reading
+/// them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum MigrationSession {
@@ -32,7 +32,7 @@ pub enum MigrationSession {
 }
 
 impl MigrationSession {
-    /// The machine that moves.
+    /// The VM that moves.
     pub const fn server(&self) -> ServerId {
         match self {
             Self::Describe(server) | Self::Send(EpochToken { server, .. }) | Self::Receive(EpochToken { server, .. }, _) => *server,
@@ -43,9 +43,9 @@ impl MigrationSession {
 /// The virtual hardware of a running machine, which the target must reproduce.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hardware {
-    /// The settings of the machine's start. Later changes have not reached its devices.
+    /// The settings with which the VM was started. Later changes have not reached its devices.
     pub definition: RunConfig,
-    /// QEMU's name for the chipset in its version, such as `pc-q35-7.2`.
+    /// QEMU's versioned name for the chipset, such as `pc-q35-7.2`.
     pub machine_type: String,
     /// The major and the minor version of QEMU.
     pub version: (u64, u64),
@@ -67,13 +67,13 @@ pub struct Hardware {
     pub data_bytes: u64,
 }
 
-/// The devices that a machine got at its start. The default is what version 0.1.0 gave it.
+/// The devices that a VM got at its start. The default is the set that version 0.1.0 used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Devices {
     pub cpu_model: CpuModel,
-    /// Whether it has a pointer with absolute positions.
+    /// Whether the VM has a pointing device with absolute positions.
     pub has_tablet: bool,
-    /// Whether the kernel passes its packets, and not QEMU.
+    /// Whether the kernel, rather than QEMU, forwards the VM's packets.
     pub has_vhost: bool,
 }

@@ -20,7 +20,7 @@ pub struct RepositorySecrets {
     pub variables: Vec<(String, Password)>,
 }
 
-/// Where a repository is, and what opens it.
+/// A repository's location and credentials.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RepositoryAccess {
@@ -29,7 +29,7 @@ pub struct RepositoryAccess {
     pub secrets: RepositorySecrets,
 }
 
-/// What the service does in a repository.
+/// An operation in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum RepositoryRequest {
@@ -37,7 +37,7 @@ pub enum RepositoryRequest {
     /// [`crate::EngineResponse::Tidied`], or by [`crate::EngineResponse::Backups`] if there are no
     /// findings. No other request of the cluster uses the repository meanwhile.
     Tidy {
-        /// The backups to remove; those that are gone already are no error.
+        /// The backups to remove. Backups that are already gone cause no error.
         expired: Vec<RecoveryPointId>,
         /// Whether the repository is made if there is none.
         may_create: bool,
@@ -49,7 +49,8 @@ pub enum RepositoryRequest {
     Upload {
         /// The pool that holds the snapshot.
         pool: String,
-        /// The snapshot, which belongs to the manifest's server. Its id is not the backup's.
+        /// The snapshot, which belongs to the manifest's server. Its id differs from the backup's
+        /// id.
         snapshot: RecoveryPointId,
         manifest: Box<Manifest>,
         /// The rate limit in Mbit/s, if any.
@@ -63,11 +64,12 @@ pub enum RepositoryRequest {
         /// The pool of the new volume.
         pool: String,
         point: RecoveryPointId,
-        /// As [`crate::GuestSetup::has_new_owner`].
+        /// Has the same meaning as [`crate::GuestSetup::has_new_owner`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         has_new_owner: bool,
     },
-    /// Fails unless the repository has this backup, and the pool can take it. It changes nothing.
+    /// Fails unless the repository has this backup, and the backup can be restored into the pool.
+    /// Changes nothing.
     Find {
         /// The server whose volume is to be replaced.
         #[serde(rename = "vps")]
@@ -88,11 +90,11 @@ pub enum RepositoryRequest {
     },
 }
 
-/// How a repository is tidied.
+/// The options of [`RepositoryRequest::Tidy`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RepositoryMaintenance {
-    /// Whether nothing but locks may be removed, which also rules a repair out.
+    /// Whether only locks may be removed. This also rules out a repair.
     pub keeps_all: bool,
     /// Whether the repository's integrity is checked.
     pub is_checked: bool,
@@ -100,12 +102,12 @@ pub struct RepositoryMaintenance {
     pub share: Option<DataShare>,
 }
 
-/// What the tidying of a repository has found beside its backups.
+/// What [`RepositoryRequest::Tidy`] has found in addition to the backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RepositoryFindings {
     /// Whether the storage server has refused a removal.
     pub refuses_removal: bool,
-    /// The result of its check.
+    /// The result of the integrity check.
     pub integrity: Option<Integrity>,
     /// Why the removal or the check did not finish.
     pub problem: Option<Problem>,
@@ -119,7 +121,7 @@ pub enum RepositorySession {
     Download(String, GuestPath, RecoveryPointId),
     /// Sends the backup that the manifest names, as [`crate::ArchiveSession::Export`] does.
     Export(String, Box<Manifest>),
-    /// Receives the state of the cluster, and stores it once it is whole.
+    /// Receives the state of the cluster, and stores it once it is complete.
     StoreState,
     /// Like `StoreState`, but keeps the older states.
     AppendState,
@@ -139,8 +141,8 @@ impl RepositorySession {
 /// A backup in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredBackup {
-    /// Its description, which names its id.
+    /// The backup's manifest, which contains its id.
     pub manifest: Manifest,
-    /// The size of its files, if the repository says it.
+    /// The size of the backup's files, if the repository reports it.
     pub bytes: Option<u64>,
 }

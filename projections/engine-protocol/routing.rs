@@ -8,7 +8,7 @@ use log_format::event::{HostEncryption, KeySlot, PortRange, Protocol, TunnelKey}
 use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
-/// The source ports that NAT takes at an address with forwards. No forward has one of them.
+/// The source ports that NAT uses at an address with port forwards. No forward may use them.
 pub const NAT_PORTS: PortRange = PortRange { first: 61_000, last: u16::MAX };
 /// The maximum length of a hook's name.
 const MAX_HOOK_NAME: usize = 64;
@@ -25,7 +25,7 @@ pub const fn tunnel_number(host: HostId) -> u16 {
     (host.get().saturating_sub(1) % 4_094) as u16 + 1
 }
 
-/// A host's address in that tunnel, in 169.254.112.0/20.
+/// A host's address in the tunnel between the hosts, in 169.254.112.0/20.
 pub const fn tunnel_address(host: HostId) -> Ipv4Addr {
     let [high, low] = tunnel_number(host).to_be_bytes();
     Ipv4Addr::new(169, 254, 112 + high, low)
@@ -38,7 +38,7 @@ pub struct Routing {
     pub host: HostId,
     /// This host's name, for hooks.
     pub host_name: String,
-    /// The hosts that run servers, each with its address in the cluster. This one is among them.
+    /// The hosts that run servers, including this one, each with its address in the cluster.
     pub peers: Vec<(HostId, IpAddr)>,
     /// The networks with a tunnel.
     pub networks: Vec<TunnelledNetwork>,
@@ -58,13 +58,13 @@ pub struct Routing {
     pub encryption: Option<Encryption>,
 }
 
-/// What a host needs to encrypt its tunnels. It makes its own keys.
+/// The settings for encrypting a host's tunnels. The host generates its own keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Encryption {
-    /// The generation that its keys should reach.
+    /// The generation that the host's keys should reach.
     pub generation: u32,
-    /// The hosts to which its tunnels are to be encrypted.
+    /// The hosts to which the tunnels are to be encrypted.
     pub peers: Vec<EncryptedPeer>,
 }
 
@@ -106,7 +106,7 @@ pub struct TunnelledNetwork {
     /// The number of the bridge's tunnel.
     pub tunnel: u16,
     pub range: IpNet,
-    /// Whether the outside routes its addresses to the hosts.
+    /// Whether the external network routes this network's addresses to the hosts.
     pub is_routed: bool,
     /// The address of each server, and that server's host.
     pub servers: Vec<(IpAddr, HostId)>,
@@ -119,20 +119,21 @@ pub struct ForwardedServer {
     /// The server's internal address.
     pub address: IpAddr,
     pub outside: OutsideAddress,
-    /// The host to which the outside address leads.
+    /// The host to which the outside address is routed.
     pub holder: HostId,
     /// Whether the outside address belongs to the host itself.
     pub is_at_host: bool,
 }
 
-/// An address that should lead to this host while one of these servers runs under a valid lease.
+/// An address that should be routed to this host while one of these servers runs under a valid
+/// lease.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Claim {
     pub address: IpAddr,
-    /// The servers of this host that use it.
+    /// The servers of this host that use the address.
     pub servers: Vec<ServerId>,
-    /// The name of one of them, for the hook.
+    /// The name of one of these servers, for the hook.
     pub server_name: String,
     /// That server's bridge, if the address is to be announced.
     pub bridge: Option<String>,
@@ -153,14 +154,15 @@ pub struct HookResult {
     pub problem: Option<String>,
 }
 
-/// What the service sees of its routing.
+/// The state of the host's routing, as the service sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoutingReport {
     /// The hooks that have run.
     pub results: Vec<HookResult>,
     /// The hooks that root has not installed.
     pub missing_hooks: Vec<String>,
-    /// The hooks whose files name how many requests their provider takes in an hour.
+    /// The hooks whose files declare how many requests per hour their provider accepts, with that
+    /// number.
     #[serde(default)]
     pub hook_limits: Vec<(String, u32)>,
     /// Whether the host has a BGP session.

@@ -10,14 +10,14 @@ use std::fmt::Display;
 pub struct Recognised<'a> {
     /// The sentence's code in the API.
     pub code: &'static str,
-    /// The name that it quotes, such as that of a pool.
+    /// The name that the sentence quotes, such as that of a pool.
     pub name: Option<&'a str>,
-    /// The error that it quotes.
+    /// The error that the sentence quotes.
     pub error: Option<&'a str>,
 }
 
-/// Defines an enum of sentences. The first one that a text contains counts, so those that quote an
-/// error come first.
+/// Defines an enum of sentences. Of several sentences in a text, the first in the enum wins, so
+/// list those that quote an error first.
 macro_rules! sentences {
     ($(#[$about:meta])* $name:ident { $($case:ident = $code:literal: $template:literal,)+ }) => {
         $(#[$about])*
@@ -101,7 +101,8 @@ sentences! {
     }
 }
 
-/// The words before a template's first braces, and then each pair's name with the words after it.
+/// Splits a template into the text before its first placeholder, and each placeholder's name with
+/// the text after it.
 fn parts(template: &str) -> (&str, impl Iterator<Item = (&str, &str)>) {
     let mut parts = template.split('{');
     (parts.next().unwrap_or_default(), parts.filter_map(|part| part.split_once('}')))

@@ -31,7 +31,8 @@ pub struct TerminalSize {
     pub rows: u16,
 }
 
-/// A command to be run in a container. Its words may hold secrets, so a trace shows none of them.
+/// A command to be run in a container. Its arguments may contain secrets, so a trace shows none of
+/// them.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Exec {
@@ -80,14 +81,15 @@ impl Replaced {
     pub const MAX_CHARACTERS: usize = 300;
 }
 
-/// A part of an order for a certificate.
+/// A step of a certificate order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum CertificateSession {
     /// Sends a new RSA key, as PEM.
     Key,
-    /// Answers the requests for these key authorizations until the session is cut: on port 80 of a
-    /// server's addresses, or else of those that the host has or passes on.
+    /// Answers HTTP challenges with these key authorizations until the session is cut. Listens on
+    /// port 80 of the server's addresses or, without a server, of the addresses that the host has
+    /// or forwards.
     Http(Option<ServerId>, Vec<String>),
     /// Has a hook set a TXT record, sends [`Frame::End`], and has the hook remove the record once
     /// the session is cut.
@@ -129,21 +131,21 @@ pub enum SessionRequest {
     Archive(ArchiveSession),
     /// Reads from a restic repository, or stores the state of the cluster there.
     Repository(RepositoryAccess, RepositorySession),
-    /// Carries the protocol of VNC to the screen of a running machine, and back.
+    /// Relays VNC to and from the screen of a running VM.
     Screen(ServerId),
-    /// Gives root of a running machine a new password, through its guest agent.
+    /// Sets the root password of a running VM through its guest agent.
     SetPassword(ServerId, Password),
     /// Moves a running machine to another host.
     Migration(MigrationSession),
     /// Does the part of a certificate order that needs root.
     Certificate(CertificateSession),
-    /// Watches a running container until [`Frame::End`]. The session then ends with the code 0 if
-    /// its files and its services are as they were, and otherwise with 1.
+    /// Watches a running container until [`Frame::End`]. The session then ends with code 0 if the
+    /// container's files and services are unchanged, and otherwise with 1.
     Changes(ServerId),
 }
 
 impl SessionRequest {
-    /// The server that the session enters.
+    /// The server that the session accesses.
     pub const fn server(&self) -> Option<ServerId> {
         match self {
             Self::Exec(server, _)

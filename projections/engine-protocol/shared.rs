@@ -10,13 +10,13 @@ use crate::{EpochToken, Password};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Attachment {
-    /// The server and its epoch. Ceph keeps the highest one, which holds for all hosts.
+    /// The server and its epoch. Ceph stores the highest epoch, which applies to all hosts.
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
     /// The pool's name on this host.
     pub pool: String,
     pub engine: EngineKind,
-    /// The size of the server's disk; 0: it has no fixed one.
+    /// The size of the server's disk; 0 if it has no fixed size.
     pub disk_bytes: u64,
     /// Whether the server is new in the pool, so that a missing image is made.
     pub is_new: bool,
@@ -34,7 +34,7 @@ pub struct OrphanedImage {
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
     pub pool: String,
-    /// `None`: the log names nothing in the image, which is removed whole.
+    /// `None`: the log refers to nothing in the image, so the whole image is removed.
     pub engine: Option<EngineKind>,
     /// The snapshot to take of the volume first.
     pub keep_as: Option<RecoveryPointId>,
@@ -47,17 +47,17 @@ pub enum SharedRequest {
     /// Makes a pool of Ceph usable under this name, with this key. Answered by the new
     /// capabilities.
     MakePool(String, CephPool, Password),
-    /// Claims a server's images in this pool, and has Ceph refuse the clients of other hosts.
+    /// Claims a server's images in this pool, and makes Ceph refuse the clients of other hosts.
     /// Answered by [`crate::EngineResponse::Fenced`].
     Fence(EpochToken, String),
-    /// Like `Fence`, and then connects the image. A start does that too.
+    /// Does what `Fence` does, and then connects the image. Starting a server includes this.
     Attach(Attachment),
     /// Like a wipe, but the data stays in this pool.
     Detach(EpochToken, String),
     /// Checks the key and Ceph's settings. Answered by [`crate::EngineResponse::Advice`].
     Examine(String),
-    /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a
-    /// snapshot was asked for, and there was no volume.
+    /// Takes over an image from a removed host, and removes its volume. Fails with `Missing` if a
+    /// snapshot was requested and there was no volume.
     Inherit(OrphanedImage),
 }
 

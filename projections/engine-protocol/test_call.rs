@@ -10,11 +10,12 @@ use crate::Password;
 pub struct TestCallOrder {
     /// The server's port for SIP over UDP.
     pub port: u16,
-    /// `None`: the account of the templates. A server that lacks it answers with `Missing`.
+    /// `None` selects the account that the templates create. For a server without it, the answer is
+    /// `Missing`.
     pub account: Option<EchoAccount>,
 }
 
-/// An account, and the number at which it hears its echo.
+/// A SIP account, and the number of its echo test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EchoAccount {

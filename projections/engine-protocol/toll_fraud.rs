@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EndingRequest {
-    /// The server's end, which has one of its addresses.
+    /// The server's address and port.
     pub own: SocketAddr,
-    /// The carrier's end.
+    /// The carrier's address and port.
     pub peer: SocketAddr,
     pub text: String,
 }
@@ -21,7 +21,7 @@ pub struct EndingRequest {
 pub struct HookedCall {
     /// The Call-ID of the carrier's leg.
     pub call_id: String,
-    /// What was dialled at the carrier.
+    /// The number that was dialled at the carrier.
     pub number: String,
     /// The number of trailing digits that do not affect the destination.
     pub rest: usize,

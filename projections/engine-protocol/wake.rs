@@ -1,4 +1,4 @@
-//! How a server's TCP peers learn of its restart, and only once it serves again.
+//! Makes a server's TCP peers notice its restart, but only once it is serving again.
 
 use std::net::SocketAddr;
 
@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeadConnection {
-    /// The server's end, which has one of its addresses.
+    /// The server's address and port.
     pub own: SocketAddr,
-    /// The other end.
     pub peer: SocketAddr,
     pub sequence: u32,
     pub acknowledged: u32,
@@ -22,8 +21,8 @@ impl DeadConnection {
     pub const MAX: usize = 2_048;
 }
 
-/// For a while the host drops the TCP resets of a server that stops or boots. A phone that is
-/// refused waits for a minute or more, and one that gets no answer tries again within seconds.
+/// Makes the host temporarily drop the TCP resets of a server that stops or boots. A phone that is
+/// refused waits for a minute or more, while one that gets no answer retries within seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HiddenResets {

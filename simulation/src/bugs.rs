@@ -7,9 +7,9 @@ const LIST: &str = include_str!("../bugs.txt");
 /// A planted defect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bug {
-    /// Its name, as in `--cfg bug="name"`.
+    /// The name, as in `--cfg bug="name"`.
     pub name: &'static str,
-    /// The seed that last found it.
+    /// The seed that last found the defect.
     pub seed: Option<u64>,
     pub what: &'static str,
 }

@@ -38,7 +38,7 @@ const MOST_REPAIRS: usize = 8;
 /// Size of a file header, and alignment of batches.
 const BLOCK: usize = 4_096;
 
-/// Output of the writer when a request is durable.
+/// The writer's output once a request is durable.
 #[derive(Default)]
 pub(crate) struct Released {
     /// Messages, in order.
@@ -109,7 +109,7 @@ enum RotKind {
     /// A sector before the last batch reads as zeros. In the last batch, this would equal an
     /// interrupted write.
     LoseSector,
-    /// The last write went to another place.
+    /// The last write went to the wrong offset.
     Misdirect,
 }
 
@@ -146,7 +146,7 @@ impl Rot {
             RotKind::Misdirect => {
                 let block = bytes.get(*last..last + BLOCK).unwrap_or_default();
                 let to = last + BLOCK * (1 + usize::try_from(prng.below(3)).unwrap_or(0));
-                // Only a batch of one block, so that all of it went to the other place.
+                // Only a batch of one block is chosen, so that the whole batch is misdirected.
                 block.starts_with(b"WBAT")
                     && disk.overwrite(&path, to as u64, block)
                     && disk.overwrite(&path, *last as u64, &[0; BLOCK])
@@ -183,7 +183,7 @@ fn flip(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut P
 /// When the writer acknowledges a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AckMode {
-    /// When it is durable.
+    /// Once the request is durable.
     AcksAfterSync,
     /// When the write starts.
     AcksBeforeSync,
@@ -204,8 +204,8 @@ pub(crate) struct Drive {
     hard_state: HardState,
     durable: u64,
     held: Held,
-    /// Requests of the host to the writer: entries below the first index may be removed, and
-    /// entries up to the second must not stay in the current file.
+    /// The host's requests to the writer: entries below the first index may be removed, and entries
+    /// up to the second must not stay in the current file.
     retire: (LogIndex, LogIndex),
     retired_below: LogIndex,
     write_fault: Option<WriteFault>,
@@ -279,8 +279,8 @@ impl Drive {
         self.view(|view| view.conf_state().clone()).ok()
     }
 
-    /// A log must end cleanly after it was opened: the rest of a torn batch is removed before new
-    /// data is written.
+    /// Checks that the log ends cleanly after it was opened: the rest of a torn batch must be
+    /// removed before new data is written.
     fn look_at_end(&self) -> Result<(), BootError> {
         match self.view(|view| view.ending().clone())? {
             Ending::Clean => Ok(()),
@@ -327,8 +327,8 @@ impl Drive {
                 self.durable = self.durable.max(request.number);
             }
             if let Some((position, _)) = request.reset {
-                // Acknowledged entries after it belonged to a former leader, since the log may be
-                // reset at any moment.
+                // Acknowledged entries after this position belonged to a former leader, since the
+                // log may be reset at any moment.
                 self.held.last = self.held.last.min(position);
             }
             gathered.add(request);
@@ -430,7 +430,7 @@ impl Drive {
         self.retire = (below.max(known_below), erased.max(known_erased));
     }
 
-    /// The host has allowed the removal of entries below this index.
+    /// The index below which the host has allowed the removal of entries.
     pub(crate) fn may_go_below(&self) -> LogIndex {
         self.retire.0
     }
@@ -451,7 +451,7 @@ impl Drive {
         self.durable
     }
 
-    /// Reads what the log holds.
+    /// A reader of the log's entries.
     pub(crate) fn reader(&self) -> Option<WalReader<MemoryDisk>> {
         self.wal.as_ref().map(Wal::reader)
     }
@@ -461,12 +461,13 @@ impl Drive {
         (&self.disk, &self.data)
     }
 
-    /// The host of this log.
+    /// The identity of the host that owns this log.
     pub(crate) fn identity(&self) -> WalIdentity {
         self.identity
     }
 
-    /// Before the process ends, fewer than `most` changes of the current work still reach the disk.
+    /// Begins the end of the process: fewer than `most` changes of the current work still reach the
+    /// disk.
     pub(crate) fn begin_end(&mut self, most: u64, prng: &mut Prng) {
         let changes = prng.below(most);
         let is_cut = self.is_write_fault_under_way && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
@@ -484,7 +485,7 @@ impl Drive {
         self.queue.clear();
     }
 
-    /// The process has ended.
+    /// Handles the end of the process.
     pub(crate) fn end(&mut self, end: End, prng: &mut Prng) {
         self.heal();
         match end {

@@ -27,18 +27,19 @@ const SHORT_TAIL: usize = 2 << 10;
 const SMALL_LOG_FILE: u64 = 128 << 10;
 /// Space for several small chapters, so that data to be erased is in the current file.
 const LARGE_LOG_FILE: u64 = 1 << 20;
-/// For runs without large entries: a backlog after a slow sync, or of a returning follower, takes
-/// several batches.
+/// A log file size for runs without large entries. The backlog after a slow sync, or of a returning
+/// follower, then takes several batches.
 const TINY_LOG_FILE: u64 = 16 << 10;
 /// Spool size that no run fills.
 const USUAL_SPOOL: u64 = 16 << 20;
-/// Two files with some records each. Without a leader, it is full within seconds.
+/// A spool of two files with a few records each. Without a leader, it is full within seconds.
 const SMALL_SPOOL: u64 = 128 << 10;
 /// The product's chapter size, which no run reaches.
 const USUAL_CHAPTER: u64 = 16_384;
 /// The product's number of entries in the log besides the chapters, which no run reaches.
 const USUAL_KEPT: u64 = 100_000;
-/// With so few entries in the log, lagging hosts must fetch chapters.
+/// The upper limit for a small number of kept log entries. With so few, lagging hosts must fetch
+/// chapters.
 const MOST_KEPT: u64 = 48;
 /// Maximum error of wall clocks.
 const MOST_SKEW: Duration = Duration::from_secs(600);

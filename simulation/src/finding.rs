@@ -9,7 +9,7 @@ use std::thread;
 use simulation::bugs::{self, Bug};
 use simulation::{Checker, Planted, run, scenarios, sequences};
 
-/// Prints which seed finds each defect, or the only one, and by which check.
+/// Prints which seed and which check find each defect, or just the defect `only`.
 pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -> ExitCode {
     // A planted defect may also cause a panic.
     std::panic::set_hook(Box::new(|_| {}));
@@ -49,7 +49,8 @@ fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
     seeds.find_map(|seed| Some((Some(seed), fails_only_with(bug, || try_seed(bug, seed))?)))
 }
 
-/// A run that also fails without the defect proves nothing about it.
+/// The check that fails with the defect, unless the run also fails without it, which would prove
+/// nothing.
 fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Checker> {
     bugs::switch(Some(bug));
     let checker = failure();

@@ -37,7 +37,7 @@ const INCARNATION: Incarnation = Incarnation::new(1);
 pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// Maximum number of missed ticks to repeat after a pause.
 const CATCH_UP_TICKS: u32 = 2;
-/// The hosts. A run has the first three or all.
+/// The ids of the hosts. A run has the first three or all five.
 pub(crate) const HOSTS: [HostId; 5] =
     [HostId::new(1), HostId::new(2), HostId::new(3), HostId::new(4), HostId::new(5)];
 
@@ -46,7 +46,7 @@ pub(crate) fn first_hosts(count: usize) -> &'static [HostId] {
     HOSTS.get(..count).unwrap_or(&HOSTS)
 }
 
-/// The number of a host's process.
+/// Distinguishes the successive processes of one host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ProcessId(u32);
 
@@ -57,20 +57,20 @@ pub(crate) enum BootError {
     Log(#[from] RecoverError),
     #[error("read the chapters")]
     Chapters(#[from] ChapterError),
-    /// Its chapters are damaged, and no other host could provide them.
+    /// The host's chapters are damaged, and no other host could provide them.
     #[error("repair the chapters: {0}")]
     Repair(String),
-    /// It has no key for signing seals.
+    /// The host has no key for signing seals.
     #[error("make a key")]
     Key,
     #[error("open the spool")]
     Spool(#[from] SpoolError),
     #[error("start consensus")]
     Core(#[from] CoreError),
-    /// Its log opened but does not end cleanly.
+    /// The log opened but does not end cleanly.
     #[error("the log was opened and ends with the remains of a torn batch")]
     Unclean,
-    /// Its log opened without data that was reported as durable.
+    /// The log opened without data that was reported as durable.
     #[error("the log held {before:?} and holds {now:?}")]
     Forgot {
         /// The reported state.
@@ -100,24 +100,25 @@ pub(crate) struct Setup {
 pub(crate) struct Host {
     pub(crate) id: HostId,
     setup: Setup,
-    /// The hosts in its start-up configuration.
+    /// The hosts in this host's start-up configuration.
     known: Vec<HostId>,
     pub(crate) clock: HostClock,
     pub(crate) drive: Drive,
     process_id: ProcessId,
     process: Option<Process>,
-    /// The process is paused until then.
+    /// The time until which the process is paused.
     pub(crate) resumes_at: Duration,
-    /// New writes are not durable before then.
+    /// The time before which no new write becomes durable.
     pub(crate) stalls_until: Duration,
     pub(crate) spool: SpoolThread,
     pub(crate) chapter_worker: ChapterWorker,
-    /// Downtime after its next write has failed.
+    /// The downtime after the next write has failed.
     pub(crate) down_after_write: Duration,
     pub(crate) health: Health,
     /// Sectors were damaged since the last clean start, so the process may end.
     pub(crate) is_spoiled: bool,
-    /// Sectors of its spool were damaged, so it may lose records, and must report that.
+    /// Whether sectors of the spool were damaged. The host may then lose records, and must report
+    /// that.
     pub(crate) is_spool_spoiled: bool,
     /// The applied index when this process first received a request to erase.
     pub(crate) erases_since: Option<LogIndex>,
@@ -150,13 +151,14 @@ struct Process {
     provisional: BTreeSet<IpAddr>,
     /// Provisional blocks that the log may never decide.
     unheard: BTreeSet<IpAddr>,
-    /// The hosts that its transport accepts.
+    /// The hosts that the transport accepts.
     peers: BTreeSet<HostId>,
 }
 
-/// The number of outputs of its next iteration after which a process ends, and its downtime.
+/// A planned crash: how many outputs the process still produces in its next iteration, and its
+/// downtime.
 pub(crate) type Ending = (usize, Duration);
-/// The outputs of an iteration, and the number after which the process ends.
+/// The outputs of an iteration, and the planned crash, if any.
 pub(crate) type IterationOutput = (Vec<Output>, Option<Ending>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -318,7 +320,7 @@ impl Host {
         }
     }
 
-    /// The process ends.
+    /// Ends the process.
     pub(crate) fn end(&mut self, end: End, prng: &mut Prng) {
         self.process = None;
         self.resumes_at = Duration::ZERO;
@@ -365,14 +367,14 @@ impl Host {
         }
     }
 
-    /// One tick has passed. After a pause, only some missed ticks are repeated.
+    /// Records a tick. After a pause, only some of the missed ticks are repeated.
     pub(crate) fn tick(&mut self) {
         if let Some(process) = &mut self.process {
             process.ticks = CATCH_UP_TICKS.min(process.ticks + 1);
         }
     }
 
-    /// The transport could not deliver a message.
+    /// Records that the transport could not deliver a message.
     pub(crate) fn note_unreachable(&mut self, peer: HostId) {
         if let Some(process) = &mut self.process {
             process.unreachable.insert(peer);
@@ -407,7 +409,7 @@ impl Host {
         (outputs, process.ending.take())
     }
 
-    /// The sensor blocks an address at once, whatever the cluster decides.
+    /// Blocks an address at once, as the sensor does before the cluster has decided.
     pub(crate) fn block_provisionally(&mut self, source: IpAddr) {
         if let Some(process) = &mut self.process {
             process.provisional.insert(source);
@@ -436,14 +438,14 @@ impl Host {
         }
     }
 
-    /// The transport accepts these hosts from now on.
+    /// Makes the transport accept these hosts from now on.
     pub(crate) fn follow(&mut self, members: &Members) {
         if let Some(process) = &mut self.process {
             process.peers = members.keys().copied().collect();
         }
     }
 
-    /// Whether its transport accepts a host: a known one, or one that may have joined recently.
+    /// Whether the transport accepts a host: a known one, or one that may have joined recently.
     pub(crate) fn speaks_with(&self, peer: HostId) -> bool {
         let heard = |process: &Process| {
             let views = process.node.views();
@@ -454,12 +456,12 @@ impl Host {
         self.process.as_ref().is_some_and(|process| process.peers.contains(&peer) || may_be_new(process))
     }
 
-    /// The hosts that its transport knows.
+    /// The hosts that the transport knows.
     pub(crate) fn peers(&self) -> impl Iterator<Item = HostId> {
         self.process.iter().flat_map(|process| process.peers.iter().copied())
     }
 
-    /// Erases its disk. The host does not return under its old id.
+    /// Erases the host's disk. The host does not return under its old id.
     pub(crate) fn wipe(&mut self) {
         self.drive = drive(self.id, self.setup);
         self.health = Health::Lost;
@@ -476,8 +478,8 @@ impl Host {
         provisional.difference(unheard).copied().find(|source| !node.model().drops(*source))
     }
 
-    /// The spool has lost records, so the log may never decide some provisional blocks. The kernel
-    /// drops them within a minute.
+    /// Records that the spool has lost records, so the log may never decide some provisional
+    /// blocks. The kernel drops those within a minute.
     pub(crate) fn note_loss(&mut self) {
         if let Some(process) = &mut self.process {
             process.unheard.clone_from(&process.provisional);

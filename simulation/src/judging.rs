@@ -70,7 +70,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
         }
         let steps = if arguments.whole { steps.clone() } else { shrink(steps.clone(), check) };
         let short = if arguments.whole { verdict.clone() } else { judge(&steps) };
-        // Held while printing, so that the output of two seeds does not mix.
+        // The lock is held while printing, so that the output of two seeds does not mix.
         let mut tally = lock();
         if tally.shown.insert((check, steps.iter().map(|step| step.name()).collect())) {
             let detail = short.findings.get(&check).map_or("", String::as_str);

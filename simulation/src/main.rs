@@ -195,7 +195,7 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let echo: Option<Echo> = arguments.trace.then(|| Box::new(|line: &str| println!("{line}")) as Echo);
     let result =
         if arguments.nodes { run_with_servers(seed, echo) } else { run(seed, arguments.planted, echo) };
-    // Held while printing, so that the output of two seeds does not mix.
+    // The lock is held while printing, so that the output of two seeds does not mix.
     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
     tally.done += 1;
     match result {

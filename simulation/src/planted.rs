@@ -1,4 +1,5 @@
-//! Defects in the simulator's replacements of the shell, to prove that the checks find them.
+//! Defects in the simulator's stand-ins for the product's threads and IO, to prove that the checks
+//! find them.
 
 /// A defect, or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -16,7 +17,7 @@ pub enum Planted {
 impl Planted {
     pub const ALL: [Self; 3] = [Self::AckBeforeSync, Self::NewIdOnRetry, Self::ReuseObservationNumbers];
 
-    /// Its name on the command line.
+    /// The defect's name on the command line.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Nothing => "nothing",

@@ -40,11 +40,11 @@ use crate::prng::Prng;
 
 /// Time between two steps of all hosts.
 pub(crate) const STEP: Duration = Duration::from_millis(500);
-/// Time without faults within which all tasks end and all leftovers go.
+/// The time without faults within which all tasks must end and all leftovers must be removed.
 pub(crate) const SETTLED_WITHIN: Duration = Duration::from_secs(300);
-/// Shorter than the product's, so that leases run out often.
+/// The length of a lease. It is shorter than the product's, so that leases expire often.
 const LEASE_SECONDS: u32 = 8;
-/// The long lease of a process that stops in order; it runs out in some absences.
+/// The long lease of a process that stops gracefully. It expires during some absences.
 const LONG_LEASE_SECONDS: u32 = 40;
 
 /// A defect of the engine or the shell in memory: something that the real ones must not have.
@@ -54,7 +54,7 @@ pub enum EngineDefect {
     NoEpochCheck,
     /// The engine leaves a server on the network after its lease.
     NoWatchdog,
-    /// The store takes a snapshot that it has dropped before.
+    /// The store accepts a snapshot that it has dropped before.
     DroppedComesBack,
 }
 
@@ -69,7 +69,7 @@ pub struct Work {
     pub moves: u64,
     /// Completed takeovers.
     pub takeovers: u64,
-    /// Takeovers that did without their source.
+    /// Takeovers that went ahead without their source host.
     pub lapses: u64,
     /// Takeovers that the cluster started by itself.
     pub failovers: u64,
@@ -120,11 +120,12 @@ pub(crate) enum Request {
     Submit(Box<ComputeCommand>),
     /// Asks a majority to confirm the host's state; answered by [`Site::confirmed`] with this time.
     Confirm(Duration),
-    /// The process has stopped in order and is to end now; after a shutdown, with its machine.
+    /// The process has stopped gracefully and is to end now. After a shutdown, its machine powers
+    /// off too.
     End(LeaseAbsence),
 }
 
-/// The cluster during one step.
+/// The state of the cluster during one step.
 pub(crate) struct StepContext<'a> {
     pub(crate) now: Duration,
     /// The state of each host whose process runs and is not paused.
@@ -133,7 +134,7 @@ pub(crate) struct StepContext<'a> {
     pub(crate) cut: BTreeSet<(HostId, HostId)>,
 }
 
-/// All machines.
+/// The simulated machines of one cluster.
 #[derive(Clone)]
 pub(crate) struct Site {
     prng: Prng,
@@ -156,7 +157,7 @@ pub(crate) struct Site {
     late_reports: Vec<(Duration, HostId, Report)>,
     /// What the hosts ask of repositories and of other clusters.
     outside: Outside,
-    /// The bytes of each server that has grown.
+    /// The size in bytes of each server that has grown.
     sizes: BTreeMap<ServerId, u64>,
     /// The updates whose command has begun, each with its host.
     commands: BTreeMap<TaskId, HostId>,
@@ -165,9 +166,10 @@ pub(crate) struct Site {
 /// Requests that leave the cluster, and their answers. The cluster's owner answers them.
 #[derive(Clone, Default)]
 struct Outside {
-    /// The steps that wait, each with its result once it has one.
+    /// The waiting task steps, each with its result once it has one.
     steps: BTreeMap<(HostId, TaskId), Option<Result<Output, Problem>>>,
-    /// The sites that booting hosts ask, each with the servers that it runs once it has answered.
+    /// The queries of booting hosts to sites. Once a site has answered, the value lists the servers
+    /// that it runs.
     questions: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
     /// The hosts that have learnt of their removal.
     removed: BTreeSet<HostId>,
@@ -194,7 +196,7 @@ impl Site {
         }
     }
 
-    /// From now on, until [`Self::calm`], the site has users and faults of its own.
+    /// Enables simulated users and random faults, until [`Self::calm`].
     pub(crate) fn enable_faults(&mut self) {
         self.has_faults = true;
         self.checks.spares_unwatched = true;
@@ -209,7 +211,7 @@ impl Site {
         self.calls.clear();
     }
 
-    /// The fold of all entries so far.
+    /// The state after all log entries so far.
     pub(crate) fn model(&self) -> &Model {
         &self.checks.model
     }
@@ -327,7 +329,7 @@ impl Site {
         self.engines.entry(host).and_modify(|engine| engine.kill(until));
     }
 
-    /// The machine loses its power, until [`Self::boot`].
+    /// Cuts the machine's power, until [`Self::boot`].
     pub(crate) fn cut_power(&mut self, host: HostId) {
         self.checks.work.kills += 1;
         self.shells.insert(host, Shell::default());

@@ -116,7 +116,8 @@ impl SpoolThread {
         }
     }
 
-    /// The process ends. Its current work is completed as far as the disk allows, without a report.
+    /// Handles the end of the process: completes the current work as far as the disk allows,
+    /// without a report.
     pub(crate) fn end(&mut self) {
         let _ = self.finish();
         self.keeper = None;

@@ -34,8 +34,8 @@ impl Trace {
         self.keep(line);
     }
 
-    /// Shows the command with its names in the code, but hashes its bytes on the wire. So a rename
-    /// leaves the hash of every seed as it is.
+    /// Traces a command with the names that it has in the code, but hashes its encoded bytes. So a
+    /// rename changes no seed's hash.
     pub(crate) fn command(&mut self, at: Duration, host: HostId, command: &ComputeCommand) {
         self.add_to_hash(format!("{at:?} {host}").as_bytes());
         self.add_to_hash(&encode_command(command).unwrap_or_default());

@@ -91,13 +91,13 @@ pub(crate) struct Workload {
     /// Maximum number of deltas in a report of failed authentications.
     deltas: u64,
     submissions: u64,
-    /// Requests to change settings.
+    /// The number of requests to change settings.
     changes: usize,
     observations: u64,
     tickets: u64,
     /// Requests that wait for an answer.
     asked: BTreeMap<Ticket, (HostId, ProcessId, Submission)>,
-    /// Requests that will be repeated.
+    /// The number of requests that will be repeated.
     to_ask_again: u64,
 }
 
@@ -144,7 +144,7 @@ impl Workload {
         self.hosts = hosts.to_vec();
     }
 
-    /// Requests with an unknown outcome.
+    /// The number of requests with an unknown outcome.
     pub(crate) fn open_submissions(&self) -> u64 {
         self.asked.len() as u64 + self.to_ask_again
     }
@@ -173,8 +173,8 @@ impl Workload {
         Submission { number, id: CommandId::new(self.prng.bytes()), by, body, made }
     }
 
-    /// Usually adds to the list, for a limited time or, on the denylist, permanently. Sometimes
-    /// removes.
+    /// A command that usually adds to the list, for a limited time or, on the denylist,
+    /// permanently. Sometimes it removes from the list.
     fn change_list(list: AddressList, network: IpNet, seconds: u64) -> CommandBody {
         if seconds.is_multiple_of(4) {
             return CommandBody::DelistNetworks { list, networks: vec![network] };
@@ -247,7 +247,7 @@ impl Workload {
         self.to_ask_again = self.to_ask_again.saturating_sub(1);
     }
 
-    /// A process ended, so its clients lose their connections. Returns their requests.
+    /// Drops the connections of a process that has ended, and returns their requests.
     pub(crate) fn hung_up(&mut self, host: HostId, process_id: ProcessId) -> Vec<Submission> {
         let lost: Vec<Ticket> = self
             .asked

@@ -58,7 +58,7 @@ const RETENTION: Duration = Duration::from_secs(1_300);
 #[derive(Debug, Clone, Default)]
 pub struct Options {
     pub seed: u64,
-    /// A defect of the simulator's own replacements.
+    /// A defect in the simulator's own stand-ins for the product's threads.
     pub planted: Planted,
     /// Excluded classes of faults, whatever the seed selects.
     pub without: BTreeSet<Class>,
@@ -68,7 +68,7 @@ pub struct Options {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     pub seed: u64,
-    /// Equal for equal runs.
+    /// Identical runs have the same hash.
     pub trace_hash: u64,
     pub counters: Counters,
 }
@@ -162,7 +162,7 @@ impl Counters {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
     pub seed: u64,
-    /// Equal for equal runs.
+    /// Identical runs have the same hash.
     pub trace_hash: u64,
     pub violation: Violation,
     /// The active classes of faults.
@@ -227,12 +227,12 @@ pub(crate) struct World {
     network: Network,
     faults: Faults,
     setup: Setup,
-    /// All members of the cluster, by the most advanced host.
+    /// All members of the cluster, according to the most advanced host.
     members: Vec<HostId>,
     administrator: Administrator,
     /// A host that is off while others erase.
     offline_host: Option<HostId>,
-    /// Sensors report nothing, not even those of newly joined hosts.
+    /// Whether all sensors are silent, including those of newly joined hosts.
     is_calm: bool,
     /// Waiting reads, with their host and start time.
     reads: BTreeMap<Ticket, (HostId, Duration)>,
@@ -499,7 +499,7 @@ impl World {
         Ok(())
     }
 
-    /// A process ends, and its clients notice it.
+    /// Ends a process. Its clients notice that.
     fn crash(&mut self, id: HostId, end: End, down: Duration) {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
         let process_id = host.process_id();
@@ -517,7 +517,7 @@ impl World {
         self.schedule(down, Event::Restart(id));
     }
 
-    /// All messages in transit between two hosts are lost.
+    /// Drops all messages in transit between two hosts.
     fn reset(&mut self, one: HostId, other: HostId) {
         let is_between = |event: &Event| matches!(event, Event::Arrives { from, to, .. } if [(one, other), (other, one)].contains(&(*from, *to)));
         self.queue.retain(|_, event| !is_between(event));

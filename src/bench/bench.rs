@@ -36,7 +36,7 @@ use serde::Serialize;
 
 use self::generator::{FILE_HEADER, Generator, Settings};
 
-/// Rounds of an alternating run: the median of three forgives one disturbed round.
+/// The rounds of an alternating run. The median of three tolerates one disturbed round.
 const ROUNDS: usize = 3;
 
 #[derive(Subcommand)]

@@ -87,7 +87,8 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     let topology = Topology::set(folder, arguments.console, arguments.unprivileged)?;
     println!("{}", topology.description());
     countries::give(topology.hosts(), folder)?;
-    // Before the hosts, so that it is dropped after them: a host would start its server again.
+    // Declared before the hosts, so that it is dropped after them. Otherwise a host would start its
+    // server again.
     let servers = if arguments.no_servers { None } else { EngineServices::prepare(&topology, &arguments.template)? };
     if let Some(servers) = &servers {
         servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;

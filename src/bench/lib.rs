@@ -1,4 +1,4 @@
-//! `palisade bench` and `palisade demo`: the commands that make their own load.
+//! `palisade bench` and `palisade demo`: the commands that generate their own load.
 
 #![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
 

@@ -1,4 +1,5 @@
-//! Checks the disks of hosts at rest: chapters are whole and equal, and no erased data is left.
+//! Checks the disks of hosts at rest: chapters are intact and identical, and no erased data is
+//! left.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,7 +18,7 @@ use super::{Checker, Violation, ensure};
 use crate::host::Host;
 use crate::workload::{CANARY, ObservationNumber};
 
-/// Results of signature checks, since every disk has the same signatures.
+/// A cache of signature checks, since every disk has the same signatures.
 type Signed = BTreeMap<(([u8; 32], Hash), Vec<u8>), bool>;
 
 /// Reads every disk like `palisade log verify`, and compares the seals.
@@ -97,7 +98,8 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
     Ok(erased.len() as u64)
 }
 
-/// Attacks in this file are compressed, so a search of its bytes does not find them.
+/// Whether a file holds attacks that should be erased. They are compressed there, so a search of
+/// its bytes does not find them.
 fn is_erased_file(path: &Path, data: &Path, upto: ChapterNumber) -> bool {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let of = |number: u64| chapter::directory_of(data, ChapterNumber::new(number));

@@ -1,5 +1,5 @@
-//! Each term has one leader, and each host one vote. No commit index goes back. A host guarantees
-//! only what is durable.
+//! Checks that each term has one leader, that each host votes once in a term, that no commit index
+//! decreases, and that a host guarantees only what is durable.
 
 use std::collections::{BTreeMap, BTreeSet};
 

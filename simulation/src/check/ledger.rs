@@ -1,4 +1,5 @@
-//! The reference log, as the first host to apply each entry showed it, and its fold.
+//! The reference log, with each entry as the first host applied it, and the state that results from
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,9 @@ use super::observations::Observations;
 use super::{Checker, Violation, ensure, envelope};
 use crate::workload::{ObservationNumber, WishNumber};
 
-/// Hosts are compared when they stop at a multiple of this, and at the end, where a difference is
-/// still visible. Hashing the state after every fourth entry took a third of a run's time.
+/// Hosts' states are compared when their applied index is a multiple of this, and at the end, where
+/// a difference is still visible. Hashing after every fourth entry would take a third of a run's
+/// time.
 const COMPARED_EVERY: u64 = 16;
 
 #[derive(Default)]
@@ -30,7 +32,7 @@ pub(super) struct Ledger {
     hashes: BTreeMap<LogIndex, [u8; 32]>,
     model: Model,
     views: ReadModels,
-    /// The fold up to the end of the last chapter.
+    /// The state at the end of the last chapter.
     chapter_end: Folded,
     /// The hash of the saved state that each chapter must have.
     saved: BTreeMap<ChapterNumber, [u8; 32]>,
@@ -84,8 +86,8 @@ impl Ledger {
         self.commands.get(&id).copied()
     }
 
-    /// Checks an entry that a host has applied. It must be the known one at this index, or the next
-    /// one.
+    /// Checks an entry that a host has applied. It must equal the known entry at this index, or be
+    /// the next new entry.
     pub(super) fn take(
         &mut self,
         host: HostId,
@@ -110,7 +112,7 @@ impl Ledger {
         Ok(envelope)
     }
 
-    /// Whether this is the rest of an entry whose attacks were erased.
+    /// Whether `entry` is what remains of an entry after its attacks were erased.
     fn is_erased_form(&self, held: &LogEntry, entry: &LogEntry) -> Result<bool, Violation> {
         let is_due = self.erased_upto().is_some_and(|(_, last)| held.index <= last);
         let (Some(whole), Some(left)) = (envelope(held)?, envelope(entry)?) else { return Ok(false) };
@@ -138,18 +140,19 @@ impl Ledger {
         self.erased_at
     }
 
-    /// The envelopes up to an entry, with data that was erased later.
+    /// The envelopes up to an entry, including data that was erased later.
     pub(super) fn envelopes_upto(&self, last: LogIndex) -> impl Iterator<Item = Envelope> {
         let entries = self.entries.iter().take_while(move |entry| entry.index <= last);
         entries.filter_map(|entry| envelope(entry).ok().flatten())
     }
 
-    /// The envelope of an entry, with data that was erased later.
+    /// The envelope of an entry, including data that was erased later.
     pub(super) fn envelope_at(&self, index: LogIndex) -> Option<Envelope> {
         envelope(self.entries.get(place(index)?)?).ok()?
     }
 
-    /// Each host's saved state must be the fold of the whole log up to the end of its chapter.
+    /// Checks that each host's saved state equals the result of replaying the whole log up to the
+    /// end of its chapter.
     fn check_states(&mut self, event: &ChapterEvent) -> Result<(), Violation> {
         if let ChapterEvent::Cut(cut) = event {
             let mut folded = std::mem::take(&mut self.chapter_end);

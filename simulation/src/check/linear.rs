@@ -11,8 +11,8 @@ use projections::decide::CommandBody;
 use super::{Checker, Violation, ensure};
 use crate::workload::{MOST_CHANGES, Submission};
 
-/// Maximum number of operations in a history, since they are the bits of a number. A run has far
-/// fewer.
+/// Maximum number of operations in a history, since a set of them is stored as a bit mask. A run
+/// has far fewer.
 const MOST: usize = 128;
 
 /// The effect of an operation on the state.
@@ -63,8 +63,8 @@ pub(super) fn is_linearizable<K: Effect, S: Ord + Clone>(
     false
 }
 
-/// An operation on the settings. Rejected ones are left out: a former leader that does not know it
-/// yet may reject a valid change.
+/// An operation on the settings. Rejected operations are left out, since a leader that does not
+/// know yet that it was deposed may reject a valid change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Use {
     /// A successful change, with the version that its caller expected.

@@ -6,7 +6,7 @@ use log_format::event::HostRole;
 use log_format::ids::HostId;
 use node::Node;
 
-/// The voters that a host knows, and those that there should be.
+/// The voters that a host knows, and the voters that the cluster should have.
 #[derive(Debug)]
 pub(crate) struct Quorum {
     voters: Vec<HostId>,

@@ -161,7 +161,7 @@ impl Checks {
         self.changes.note(submission, outcome, at);
     }
 
-    /// Notes a read of the settings' version.
+    /// Records a read of the settings' version.
     pub(crate) fn read(&mut self, called: Duration, answered: Duration, version: u64) {
         self.changes.note_read(called, answered, version);
     }
@@ -236,7 +236,7 @@ impl Checks {
     /// Reads the newly applied entries from the host's own disk.
     fn read_applied(&mut self, id: HostId, host: &Host, applied: LogIndex) -> Result<(), Violation> {
         let from = self.watch(id, host.process_id()).applied.next();
-        // A host that goes on from another's state has yet to fetch the old chapters.
+        // A host that has started from another host's state has yet to fetch the old chapters.
         let is_whole = host.node().is_some_and(Node::has_whole_log);
         let first =
             if is_whole { from } else { from.max(host.awaited_upto().min(self.ledger.last()).next()) };

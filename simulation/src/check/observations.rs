@@ -108,9 +108,9 @@ impl Observations {
         self.lost.push((dropped.host, dropped.from, dropped.to));
     }
 
-    /// Observations that are missing in the log, although their process still lives or they are on
-    /// a readable disk. A full spool may drop failed authentications, or accept nothing, if the
-    /// host reports it.
+    /// Observations that are missing in the log, although their process is still alive or they are
+    /// on a readable disk. A full spool may drop failed authentications, or accept nothing, if the
+    /// host reports that.
     pub(super) fn missing(
         &self,
         hosts: &BTreeMap<HostId, Host>,
@@ -138,7 +138,8 @@ impl Observations {
         seen.chain(spooled.map(|(number, _)| *number)).collect()
     }
 
-    /// A full spool may drop failed authentications, and a damaged one may drop anything.
+    /// Whether a record may be lost: a full spool may drop failed authentications, and a damaged
+    /// one may drop anything.
     fn may_lose(&self, spooled: &Spooled) -> bool {
         spooled.priority == Priority::Observation || self.spoiled.contains(&spooled.host)
     }

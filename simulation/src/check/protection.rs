@@ -20,7 +20,8 @@ use crate::host::Host;
 pub(super) struct Protection {
     /// The end of each allowance; `None` if it is permanent.
     allowed: BTreeMap<IpAddr, Option<Timestamp>>,
-    /// Whether a user denied each address, and the end; `None` if it is permanent.
+    /// For each address: whether a user denied it, and when the denial ends (`None` if it is
+    /// permanent).
     denied: BTreeMap<IpAddr, (bool, Option<Timestamp>)>,
     blocks: BTreeMap<IpAddr, Vec<(Sanction, Timestamp)>>,
     host_addresses: BTreeMap<HostId, BTreeSet<IpAddr>>,
@@ -90,7 +91,8 @@ impl Protection {
         address.is_loopback() || self.host_addresses.values().any(|addresses| addresses.contains(address))
     }
 
-    /// The strongest blocks, and of equal ones the longest; and whether each is soft.
+    /// The strongest block of each address, and whether it is soft. Among equally strong blocks,
+    /// the longest wins.
     fn blocked(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Sanction, Timestamp)> {
         let is_open = move |address: &IpAddr| {
             !self.is_untouchable(address) && !self.is_allowed(address, now) && !self.is_denied(address, now)

@@ -42,8 +42,7 @@ pub(super) struct Checks {
     /// The time to which each schedule was last reset.
     resets: BTreeMap<String, Timestamp>,
     ended: BTreeSet<TaskId>,
-    /// The volumes of moves that have turned back, each with the writes that its snapshot must
-    /// have.
+    /// The volumes that reverted moves have left, each with the writes that its snapshot must have.
     to_keep: BTreeMap<Leftover, u64>,
 }
 
@@ -178,7 +177,7 @@ impl Checks {
         let brought = writes(&server.place);
         let runs_on =
             machines.engines.get(&former.host).is_some_and(|engine| engine.guests.contains_key(&id));
-        // A move that turns back keeps what the server may have written at its target.
+        // A reverted move keeps what the server may have written at its target.
         let left = state.leftovers().map(|(left, _)| left).find(|left| {
             left.server == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
         });
@@ -193,7 +192,7 @@ impl Checks {
         })
     }
 
-    /// Checks that the volume of a move that has turned back is a point of the log now.
+    /// Checks that the volume of a reverted move is now a recovery point in the log.
     fn check_kept(&mut self, left: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
         let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains) else {
             return Ok(());
@@ -327,7 +326,8 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
         };
         // A job's recovery points may move to another host with their server.
         let may_move = matches!(old.purpose, SnapshotPurpose::Replica(_));
-        // Another job may replace one that follows the defaults, and a person may switch those off.
+        // Another job may replace one that follows the defaults, and a user may switch the defaults
+        // off.
         let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
             && state.server(old.server).is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));

@@ -38,11 +38,11 @@ pub(super) const TEMPLATE: &str = "busybox";
 pub(super) struct Engine {
     host: HostId,
     defect: Option<EngineDefect>,
-    /// The service is down until then.
+    /// The time until which the service is down.
     back_at: Option<Duration>,
     /// The number of times that the service has ended.
     pub(super) process_id: u32,
-    /// Requests for whose answer no process waits.
+    /// Requests whose answer no process awaits any more.
     pub(super) late: Vec<Flight>,
     pools: BTreeSet<String>,
     /// The highest epoch of each server, and whether it was wiped in it.
@@ -53,20 +53,21 @@ pub(super) struct Engine {
     /// What the kernel knows of the servers that their gateway fences.
     pub(super) gates: BTreeMap<ServerId, (FencedServer, LeaseGate)>,
     pub(super) agent: Agent,
-    /// What may start without the cluster, and what a person has started from a recovery point.
+    /// The servers that may start without the cluster, and those that a user has started from a
+    /// recovery point.
     pub(super) startable: Vec<Startable>,
     pub(super) borrowed: Vec<Startable>,
     /// Whether the machine has booted without contact to its host process, and since when it waits.
     pub(super) awaits_host: Option<Option<Duration>>,
-    /// The newest grant since the boot.
+    /// The sequence number of the newest lease grant since the boot.
     sequence: u64,
-    /// A grant for whose answer no process waits, with its time of arrival.
+    /// A lease grant whose answer no process awaits any more, with its time of arrival.
     pub(super) late_grant: Option<(Duration, EngineRequest)>,
     /// Whether the kernel cannot unplug servers, so that the service has to stop them.
     pub(super) lacks_classifier: bool,
-    /// Whether it fails to stop servers.
+    /// Whether the service fails to stop servers.
     pub(super) refuses_stops: bool,
-    /// Whether it reports a start as failed, although the server runs.
+    /// Whether the service reports a start as failed, although the server runs.
     pub(super) misreports_starts: bool,
     pub(super) is_shutting_down: bool,
     pub(super) disk: Store,
@@ -82,11 +83,11 @@ pub(super) struct Engine {
     /// The archives that have arrived, each with its pool and its contents.
     pub(super) archives: BTreeMap<ServerId, (String, u64)>,
     pub(super) has_machines: bool,
-    /// Whether it is a new system that has yet to adopt the pools on its disk.
+    /// Whether the host is freshly installed, and has yet to adopt the pools on its disk.
     pub(super) is_unmounted: bool,
-    /// The machines that a live move of this epoch has paused for good.
+    /// The VMs that a live move has paused permanently, each with the epoch of that move.
     handed_over: BTreeMap<ServerId, Epoch>,
-    /// The machines that a live move of this epoch has brought.
+    /// The VMs that a live move has brought here, each with the epoch of that move.
     arrived: BTreeMap<ServerId, Epoch>,
 }
 
@@ -135,7 +136,8 @@ impl Engine {
         self.back_at = self.back_at.filter(|until| *until != Duration::MAX);
     }
 
-    /// Lets time pass, in which servers write. One without a lease uses all of its grace period.
+    /// Advances time, during which servers write. A server without a lease uses all of its grace
+    /// period.
     pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
         if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
@@ -236,7 +238,7 @@ impl Engine {
         self.check_epoch_token(epoch_token, false)
     }
 
-    /// Snapshots outlive their volume, so a stream passes in the epoch of a wipe.
+    /// Checks a stream's epoch. Snapshots outlive their volume, so the epoch of a wipe is accepted.
     pub(super) fn admit_stream(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
         if self.epochs.get(&epoch_token.server) == Some(&(epoch_token.epoch, true)) { Ok(()) } else { self.admit(epoch_token) }
     }

@@ -21,7 +21,7 @@ const LATEST: Duration = Duration::from_secs(6);
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 /// How long the command of an update takes, and the wait after it.
 const UPDATE_STEP_TAKES: Duration = Duration::from_secs(4);
-/// The bytes of a new server, and those that a link carries in a second.
+/// The size of a new server in bytes, and the bytes per second of a link.
 const NEW_SERVER_BYTES: u64 = 50_000_000;
 const LINK_BYTES_A_SECOND: u64 = 125_000_000;
 
@@ -113,7 +113,7 @@ impl Site {
             _ if self.has_faults && self.prng.chance_per_mille(10) => {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
-            // Starts fail often enough for moves to turn back in every seed.
+            // Starts fail often enough for some moves to be reverted in every seed.
             _ if self.has_faults
                 && matches!(planned.name, ActionKey::Step(_, Step::Start, _))
                 && self.prng.chance_per_mille(150) =>
@@ -162,8 +162,8 @@ impl Site {
         report.map_or(FlightStatus::Pending, FlightStatus::Finished)
     }
 
-    /// A step of an update. The program `false` fails, every second time without a change, and
-    /// after `break` a server stays silent. `None`: it has only begun.
+    /// Runs a step of an update; `None` if it has only begun. The program `false` fails, every
+    /// second time without changing anything. After the program `break`, a server stays silent.
     fn update(
         &mut self,
         host: HostId,
@@ -199,7 +199,7 @@ impl Site {
         }
     }
 
-    /// How long a transfer takes that sends its server whole.
+    /// How long a transfer takes if it sends a full copy of its server.
     fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
         let Action::Transfer(sent) = action else { return None };
         let bytes = self.sizes.get(&sent.epoch_token.server).copied().unwrap_or(NEW_SERVER_BYTES);
@@ -255,8 +255,8 @@ impl Site {
         }
     }
 
-    /// A live move begins with its hand-over, so that faults fall between that and the arrival.
-    /// `None`: it has only begun.
+    /// Begins or finishes a live move; `None` if it has only begun. The hand-over comes first, so
+    /// that faults can fall between it and the arrival.
     fn migrate(
         &mut self,
         host: HostId,

@@ -37,11 +37,11 @@ enum Kind {
     Backup,
     Move,
     LiveMove,
-    /// Back to the host that has released its lease, of a machine that is replicated.
+    /// A replicated VM moves back to the host that has released its lease.
     LiveMoveBack,
     Failback,
     Takeover,
-    /// The source is cut off, and its server runs.
+    /// The source is cut off, and its server keeps running.
     TakeoverAfterLease,
     /// The source has no power.
     ForcedTakeover,
@@ -51,11 +51,11 @@ enum Kind {
     RestoreTest,
     Snapshot,
     Restart,
-    /// To a snapshot in the server's own pool.
+    /// A rollback to a snapshot in the server's own pool.
     Rollback,
-    /// To a recovery point on another host, which the server's pool has dropped.
+    /// A rollback to a recovery point on another host, which the server's pool has dropped.
     Replace,
-    /// Into the shared pool or out of it, on the same host.
+    /// A move into the shared pool or out of it, on the same host.
     ChangePool,
 }
 
@@ -158,7 +158,8 @@ fn run<'a>(
 }
 
 /// A cluster with one server, one recovery point and one backup. The next copies replace these two.
-/// The server has a lease, and waits for a person all the same, since its point is too old.
+/// The server has a lease, but does not fail over without a user, since its recovery point is too
+/// old.
 pub(super) fn prepare() -> Result<PlainCluster, Violation> {
     let mut plain = PlainCluster::new(0, None)?;
     plain.settle()?;

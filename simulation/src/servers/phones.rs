@@ -23,13 +23,13 @@ pub(super) enum PathFault {
     Unplugged,
     /// The host reaches the router and no other host, which breaks the assumption of fencing.
     Split,
-    /// Its firewall drops the IP packets of guests.
+    /// The host's firewall drops the IP packets of guests.
     Filtered,
     /// The switch drops the probes of the host's fence agent, and nothing else.
     ProbesDropped,
 }
 
-/// What hangs on a host on which Palisade has stopped. Its kernel works.
+/// Which processes hang on a host on which Palisade has stopped. The host's kernel keeps working.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Freeze {
     /// Every process.
@@ -42,12 +42,12 @@ pub(super) enum Freeze {
 
 #[derive(Clone, Default)]
 pub(super) struct Phones {
-    /// Whether the hosts run fence agents, as those of 0.2.0 do not.
+    /// Whether the hosts run fence agents. Hosts of version 0.2.0 do not.
     pub(super) has_agents: bool,
     /// Whether the servers are telephone systems, which their standbys check by SIP.
     pub(super) speaks_sip: bool,
     pub(super) path_faults: BTreeMap<HostId, PathFault>,
-    /// The hosts whose cable is out besides.
+    /// The hosts whose cable is unplugged, in addition to their other faults.
     pub(super) without_uplink: BTreeSet<HostId>,
     pub(super) frozen: BTreeMap<HostId, Freeze>,
     pub(super) router_back_at: Duration,
@@ -77,7 +77,7 @@ impl Phones {
     }
 }
 
-/// What the classifier notes of a request to a server, and of its answer.
+/// Records a request to a server and its answer, as the port's classifier does.
 fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
     if gate.asked_since.is_zero() || gate.asked_at + REQUESTS_PAUSE <= now {
         gate.asked_since = now;
@@ -89,7 +89,7 @@ fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
 }
 
 impl Engine {
-    /// The phones of each server send it a request through the router.
+    /// Makes the phones of each server send it a request through the router.
     fn take_calls(&mut self, is_answered: bool, now: Duration) {
         let running = self.gates.iter_mut().filter(|(server, _)| self.guests.contains_key(server));
         for (_, (_, gate)) in running.filter(|(_, (_, gate))| gate.is_open(now)) {
@@ -125,7 +125,7 @@ impl Engine {
         acts
     }
 
-    /// What the kernel and the guests do with a frame. Returns their answer.
+    /// Simulates how the kernel and the guests handle a frame. Returns their answer.
     fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
         if let Frame::Notice(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
             for (server, epoch) in servers.iter().filter(|(server, _)| self.guests.contains_key(server)) {
@@ -145,7 +145,7 @@ impl Engine {
 }
 
 impl Site {
-    /// Lets the agents of all machines that are on work, and delivers their frames at once.
+    /// Runs the agents of all machines that have power, and delivers their frames at once.
     pub(super) fn pass_frames(&mut self, now: Duration) {
         self.pass_traffic(now);
         let mut acts = VecDeque::new();

@@ -1,5 +1,6 @@
-//! A plain log in place of consensus, kept by a majority that is none of the three hosts. Hosts
-//! lag behind it, lose their connection to it, and come back from a crash with an older state.
+//! A plain log in place of consensus, kept by an imaginary majority that includes none of the three
+//! hosts. Hosts lag behind it, lose their connection to it, and come back from a crash with an
+//! older state.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -44,13 +45,13 @@ pub(super) enum Disruption {
     CutOff,
     /// Like `CutOff`, and the host does not reach the phones' network either.
     Unplugged,
-    /// The host reaches the other two, and not the log's majority.
+    /// The host reaches the other two hosts, but not the log's majority.
     CutFromLog,
     /// The process is frozen.
     Pause,
-    /// The process stops in order.
+    /// The process stops gracefully.
     Stop,
-    /// The machine shuts down in order.
+    /// The machine shuts down gracefully.
     ShutDown,
 }
 
@@ -63,13 +64,14 @@ struct Follower {
     applied: usize,
     down_until: Duration,
     cut_until: Duration,
-    /// Until then it does not reach the other hosts, and the phones.
+    /// The times until which the host cannot reach the other hosts, and the phones.
     apart_until: Duration,
     unplugged_until: Duration,
-    /// The host applies nothing new until then, unless it has a majority confirm its state.
+    /// The host applies nothing new until this time, unless it asks a majority to confirm its
+    /// state.
     lags_until: Duration,
     heard_at: Duration,
-    /// How long the host stays away once its process has stopped in order.
+    /// How long the host stays away once its process has stopped gracefully.
     absence: Option<Duration>,
 }
 
@@ -138,7 +140,7 @@ impl PlainCluster {
         Ok(plain)
     }
 
-    /// Makes the network a switch of the administrator's, which the hosts probe.
+    /// Makes the network a switch that the administrator manages, and that the hosts probe.
     pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
         self.site.phones.has_agents = true;
         if let Some(add) = users::network() && self.state().networks().next().is_none() {
@@ -148,7 +150,8 @@ impl PlainCluster {
         self.ask(HostId::new(1), ComputeCommand::Report(Report::Bridges(seen))).map(drop)
     }
 
-    /// In a seed with fence agents, a cut has one of three kinds, and agents and router restart.
+    /// In a seed with fence agents, picks one of three kinds for a cut, and may restart agents
+    /// and the router.
     fn vary(&mut self, host: HostId, disruption: Disruption) -> Disruption {
         if !self.site.phones.has_agents {
             return disruption;

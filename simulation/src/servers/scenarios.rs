@@ -117,7 +117,7 @@ impl Fixture {
         until(&mut self.plain, |plain| holds(plain).then_some(()))
     }
 
-    /// Lets so many seconds pass, and checks where the server is on the network then.
+    /// Advances time by `seconds`, and checks on which host the server is then on the network.
     fn expect_after(&mut self, seconds: u64, host: Option<HostId>) -> Checked {
         self.pass(seconds)?;
         let found = serving_host(&self.plain, self.pbx);
@@ -134,7 +134,7 @@ impl Fixture {
         Ok(self.plain.ask(to, takeover)?.is_none())
     }
 
-    /// Sets the time at which the engine service at `HOME` carries out the start that it has got.
+    /// Sets the time at which the engine service at `HOME` carries out its pending start.
     fn delay_start(&mut self, due: Duration) -> Checked {
         let flight =
             self.plain.site.shells.get_mut(&HOME).and_then(|shell| shell.flight(&ActionKey::Power(self.pbx)));
@@ -372,8 +372,8 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
 }
 
-/// The reconciler drops an outdated start that it has not sent yet. Only the epoch refuses one that
-/// is on its way, and the matrix has no request that is slow enough for that.
+/// The reconciler drops an outdated start that it has not sent yet. A start in flight is refused
+/// only by the epoch check, and no request in the matrix is slow enough to test that.
 fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
     let pbx = fixture.pbx;
     let start = ActionKey::Power(fixture.pbx);
@@ -395,7 +395,7 @@ fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fix
     fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
     fixture.ask(ComputeCommand::Move { server: pbx, to: Some(VAULT) })?;
     fixture.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
-    // The server writes and crashes. One that still ran would stay at the target.
+    // The server writes and crashes. A server that was still running would stay at the target.
     fixture.plain.step()?;
     fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.guests.clear());
     fixture.until(|plain| serving_host(plain, pbx) == Some(HOME))?;
@@ -447,7 +447,8 @@ impl Fixture {
         self.until(|plain| plain.state().is_armed(pbx))
     }
 
-    /// Lets so many seconds pass, in all of which the server is on the network at `HOME`.
+    /// Advances time by `seconds`, and checks that the server stays on the network at `HOME`
+    /// throughout.
     fn expect_to_stay(&mut self, seconds: u64) -> Checked {
         (0..seconds).try_for_each(|_| self.expect_after(1, Some(HOME)))
     }

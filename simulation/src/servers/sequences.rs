@@ -48,7 +48,7 @@ use self::world::World;
 pub enum Check {
     /// A server's newest write is on no disk any more.
     WriteLost,
-    /// A server's newest write is left behind, and no alert says so.
+    /// A server's newest write is left behind, and no alert reports it.
     WriteUntold,
     /// A server runs without its newest write, although its pool is shared or its host answered.
     WriteMissed,
@@ -58,31 +58,33 @@ pub enum Check {
     StrayData,
     /// Two servers use one IP or MAC address, or have a certificate for one name.
     AddressTwice,
-    /// A site gives a server another address than its own, or forwards lie at no address of their
-    /// host.
+    /// A site gives a server a different address, or a server's port forwards use an address that
+    /// its host does not have.
     AddressChanged,
-    /// The name of a certificate passes to a server to which it does not lead, or to another
+    /// A certificate's name passes to a server to which it does not resolve, or to another
     /// customer.
     NameAstray,
     /// Two servers use one trunk's account.
     TrunkTwice,
     /// A server has lost its trunks, although no other one has them.
     TrunkLost,
-    /// A server may call abroad again, although no person has allowed that.
+    /// A server may call abroad again, although no user has allowed that.
     RestrictionLost,
-    /// A server runs with a port open that a person has closed, at it or at its original.
+    /// A server runs with an open port that a user has closed, either on this server or on its
+    /// original.
     PortReopened,
     /// A job copies a server that a site runs.
     OutdatedCopy,
     /// A failover brings back data that was replaced.
     OutdatedFailover,
-    /// A job waits for its next time, although its copies are outdated.
+    /// A job waits for its next scheduled run, although its copies are outdated.
     NotCopiedAgain,
     /// A move leaves fewer hosts with a recovery point.
     FewerCopies,
-    /// A server is sent whole, although the host with its copies is away for a moment or is back.
+    /// A server is copied in full, although the host with its copies is only briefly away or is
+    /// back.
     NeedlessFullCopy,
-    /// The removal of a host forgets something that its question has not named.
+    /// The removal of a host forgets something that its confirmation prompt did not list.
     RemovalUntold,
     /// A drain does not name a server that phones reach through its host.
     DrainUntold,
@@ -92,13 +94,13 @@ pub enum Check {
     StartedByItself,
     /// A host starts a server that a site runs.
     StartedBesideSite,
-    /// A takeover of all servers starts one that is stopped, suspended or deleted.
+    /// A takeover of all servers starts a server that is stopped, suspended or deleted.
     SiteStartsOff,
-    /// A server runs on although it is stopped, suspended, deleted or elsewhere.
+    /// A server keeps running although it is stopped, suspended, deleted or on another host.
     RunsOn,
-    /// A server does not run although it should, and all that it needs answers.
+    /// A server does not run although it should, and everything that it depends on is available.
     StaysOff,
-    /// The advised commands lead to no running server.
+    /// The commands that Palisade advises do not lead to a running server.
     DeadEnd,
     /// A server stays off the network, although it could fail over.
     NoFailover,
@@ -110,29 +112,30 @@ pub enum Check {
     OffUntold,
     /// A server has lost the name of its certificate, and no alert says so.
     NameUntold,
-    /// A host's death has other effects than `readiness` has said.
+    /// A host's death has different effects than `readiness` forecast.
     ForecastWrong,
-    /// A failover that `readiness` has promised fails, although its target is well.
+    /// A failover that `readiness` has promised fails, although its target is healthy.
     PromiseBroken,
     /// A server is off the network, although its host, its pool and its path to the phones are
-    /// well.
+    /// healthy.
     WorseThanPlain,
-    /// A server whose host, pool and path to the phones are well fails over, and loses writes.
+    /// A server whose host, pool and path to the phones are healthy fails over, and loses writes.
     NeedlessFailover,
-    /// A host is said to have lost its uplink, although phones reach its servers.
+    /// A host is reported to have lost its uplink, although phones reach its servers.
     FalseOutage,
     /// A server fails over to a host that no phone reaches.
     FailoverToNowhere,
-    /// A server keeps what a failed update has written, and its batch does not say so.
+    /// A server keeps what a failed update has written, and its batch does not report that.
     HalfUpdated,
-    /// A command that harms its server runs in a second one.
+    /// A command that has harmed one server also runs in a second server.
     BadUpdateSpreads,
-    /// An update is rolled back that has changed nothing, or whose test call failed before it too.
+    /// An update is rolled back although it changed nothing, or although the test call already
+    /// failed before it.
     NeedlessRollback,
 }
 
 impl Check {
-    /// The number of the rule that it checks.
+    /// The number of the rule that this check belongs to.
     pub const fn rule(self) -> u8 {
         match self {
             Self::WriteLost
@@ -181,7 +184,7 @@ pub struct Verdict {
     pub accepted: BTreeSet<&'static str>,
     /// How often a server's failover outcome was the one that `readiness` had forecast.
     pub forecasts: usize,
-    /// What people have done. The lines that begin with a space say what the clusters have done.
+    /// What users have done. The lines that begin with a space say what the clusters have done.
     pub lines: Vec<String>,
 }
 
@@ -204,7 +207,7 @@ pub fn judge_without_fence(steps: &[Step]) -> Verdict {
     play(world, steps)
 }
 
-/// The control run for rule 9: [`judge`] with hosts that run no fence agent, as those of 0.2.0.
+/// The control run for rule 9: [`judge`] with hosts that run no fence agent, as in version 0.2.0.
 pub fn judge_without_agents(steps: &[Step]) -> Verdict {
     let mut world = World::new();
     world.judge.plain.is_released_version = true;

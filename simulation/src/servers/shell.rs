@@ -18,12 +18,12 @@ use super::engine::problem;
 use super::flight::{Flight, FlightStatus};
 use super::{StepContext, LEASE_SECONDS, Request, Site};
 
-/// After so long, a request for a majority has failed.
+/// The timeout of a request for a majority.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(4);
 /// The pause between two requests for a majority by the target of a transfer, and between two
 /// reports of the engine's capabilities.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a process that stops in order tries to notify the cluster, as in the product.
+/// How long a process that stops gracefully tries to notify the cluster, as in the product.
 const LEAVE_WITHIN: Duration = Duration::from_secs(8);
 /// The longest delay of a grant on its way to the engine service.
 const SLOWEST_GRANT: Duration = Duration::from_secs(12);
@@ -56,13 +56,13 @@ pub(super) struct Shell {
     prepared: Option<u64>,
 }
 
-/// Where a host is in an action.
+/// How far a host has got with an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// The host knows the action, and its engine does not.
+    /// The host knows the action, but its engine does not yet.
     Before,
     Middle,
-    /// The work is done, and the log does not know it.
+    /// The work is done, but the log does not know that yet.
     After,
 }
 
@@ -98,7 +98,8 @@ impl Shell {
         self.confirming.is_some()
     }
 
-    /// Whether a majority has confirmed the host's state since that time. If not, it requests that.
+    /// Whether a majority has confirmed the host's state after `since`. If not, requests a
+    /// confirmation.
     pub(super) fn has_confirmed(&mut self, since: Duration) -> bool {
         self.receiving.0 |= self.confirmed_at < Some(since);
         Some(since) <= self.confirmed_at
@@ -115,14 +116,16 @@ struct Process<'a> {
 }
 
 impl Site {
-    /// A majority has confirmed the state of a host, which asked for that at `asked_at`.
+    /// Records that a majority has confirmed the state of a host, which asked for that at
+    /// `asked_at`.
     pub(crate) fn confirmed(&mut self, host: HostId, asked_at: Duration) {
         self.shells
             .entry(host)
             .and_modify(|shell| shell.confirmed_at = shell.confirmed_at.max(Some(asked_at)));
     }
 
-    /// A process begins to stop in order. It asks for its own end with [`Request::End`].
+    /// Begins the graceful stop of a process, which later asks for its own end with
+    /// [`Request::End`].
     pub(super) fn stop_in_order(&mut self, host: HostId, absence: LeaseAbsence, now: Duration) {
         let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host)) else {
             return;
@@ -234,7 +237,8 @@ impl Site {
         }
     }
 
-    /// What the product's tasks for the fence agent and for starts without the cluster do.
+    /// Simulates the product's background tasks for the fence agent and for starts without the
+    /// cluster.
     fn watch_and_prepare(&mut self, Process { host, shell, at, .. }: &mut Process<'_>, context: &StepContext<'_>) {
         let is_unheard =
             |other: &&HostId| !context.states.contains_key(other) || context.cut.contains(&(**other, *host));

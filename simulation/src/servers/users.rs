@@ -15,7 +15,7 @@ use projections::decide::{
 use super::engine::{POOL, SHARED, TEMPLATE};
 use crate::prng::Prng;
 
-/// More servers would make a run slower, and collisions rarer.
+/// The maximum number of servers. More would make a run slower, and collisions rarer.
 const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
@@ -94,7 +94,7 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
     }
 }
 
-/// One of a server's own settings for its safety.
+/// A random per-server safety setting.
 pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
     let other = OtherServers(vec![prng.pick(&Vec::from_iter(state.servers()))?.id]);
     let options = [
@@ -144,7 +144,7 @@ pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<
     }
 }
 
-/// Often the takeover of a server whose host is away, if there is one.
+/// If a server's host is away, often returns a takeover of that server.
 pub(super) fn rescue(
     prng: &mut Prng,
     state: &Compute,

@@ -52,7 +52,7 @@ pub(super) fn iterate_on_damaged_disk(host: &mut Host, at: Duration) -> Result<I
 }
 
 impl World {
-    /// No host receives messages of the leader, and its disk stalls.
+    /// Drops all messages from the leader, and stalls its disk.
     pub(super) fn silence_leader(&mut self, time: Duration) {
         let until = self.now + time;
         let leads = |node: &Node| node.consensus().role == Role::Leader;
@@ -67,7 +67,7 @@ impl World {
     /// never loses data in two places.
     fn may_rot(&self, id: HostId) -> bool {
         let is_sound = |host: &Host| host.is_up() && host.health == Health::Sound;
-        // A host that has caught up by a snapshot is no copy of the old chapters yet.
+        // A host that has caught up from a snapshot has no copy of the old chapters yet.
         let has_copies = self.living().all(Host::has_files_of_all_chapters);
         self.can_lose(id) && has_copies && self.hosts.get(&id).is_some_and(is_sound)
     }
@@ -106,8 +106,8 @@ impl World {
         Others(running.map(of).collect())
     }
 
-    /// A host did not start. A damaged log is repaired, and an unreadable disk is tried again. Any
-    /// other reason is a violation.
+    /// Handles a host that did not start. A damaged log is repaired, and an unreadable disk is
+    /// tried again. Any other reason is a violation.
     pub(super) fn refuse(&mut self, id: HostId, error: &BootError) -> Result<(), Violation> {
         let has_ended = self.faults.has_ended();
         let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
@@ -144,7 +144,8 @@ impl World {
         Ok(())
     }
 
-    /// A process aborts because consensus could not read its log, and restarts.
+    /// Handles a process that aborts because consensus could not read its log. The process
+    /// restarts.
     pub(super) fn abort(&mut self, id: HostId, what: &str) -> Result<(), Violation> {
         if !what.contains(UNREADABLE) {
             return Err(Violation::new(Checker::Running, format!("panic: {what}")));
@@ -170,7 +171,7 @@ impl World {
         }
     }
 
-    /// A process halts. A damaged disk is a valid reason, and the process restarts.
+    /// Handles a process that halts. A damaged disk is a valid reason, and the process restarts.
     pub(super) fn halt(&mut self, id: HostId, reason: &HaltReason) -> Result<(), Violation> {
         let is_spoiled = self.hosts.get(&id).is_some_and(|host| host.is_spoiled);
         if !is_spoiled || !matches!(reason, HaltReason::Unreadable { .. }) {
@@ -182,8 +183,8 @@ impl World {
         Ok(())
     }
 
-    /// A running host ends, and its log is damaged before it restarts. There are always enough
-    /// intact logs to repair it, and a log is never damaged in two places.
+    /// Ends a running host, and damages its log before it restarts. There are always enough intact
+    /// logs to repair it, and a log is never damaged in two places.
     pub(super) fn rot(&mut self, id: HostId, rot: Rot, down: Duration) {
         if !self.may_rot(id) {
             return;
@@ -196,8 +197,8 @@ impl World {
         }
     }
 
-    /// A host has refused to start, as it must. Entries of other hosts may repair its log.
-    /// Otherwise it stays down.
+    /// Tries to repair, with entries of other hosts, the log of a host that has rightly refused to
+    /// start. If that fails, the host stays down.
     fn repair(&mut self, id: HostId) -> Result<(), Violation> {
         self.counters.refused_starts += 1;
         let others: Vec<&Host> =
@@ -220,8 +221,8 @@ impl World {
 }
 
 impl Host {
-    /// The host has checked its log and its newest chapters, and runs. The rest is checked
-    /// afterwards.
+    /// Records that the host has checked its log and its newest chapters, and runs. It checks the
+    /// rest afterwards.
     pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
         let data = self.drive.place().1;
         let wal = data.join("wal");
@@ -236,8 +237,8 @@ impl Host {
         Ok(())
     }
 
-    /// The host has checked chapters in the background: those that are still damaged are known to
-    /// it.
+    /// Records that the host has checked chapters in the background. It must know of all that are
+    /// still damaged.
     pub(crate) fn note_mended(&mut self, mended: &Mended, has_checked_all: bool) -> Result<(), Violation> {
         let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else { return Ok(()) };
         let is_known =

@@ -50,7 +50,7 @@ pub(super) enum AdminAction {
     Farewell { by: HostId, to: HostId },
 }
 
-/// The administrator's notes.
+/// The state of the simulated administrator.
 #[derive(Default)]
 pub(super) struct Administrator {
     /// Number of machines so far. Each has its own name and address.
@@ -133,7 +133,7 @@ impl World {
         }
     }
 
-    /// Hosts without a machine, now and later.
+    /// Hosts that have no machine, and will never get one.
     fn hosts_without_machine(&self) -> Vec<HostId> {
         if self.administrator.given_up.is_empty() {
             return Vec::new();
@@ -217,7 +217,7 @@ impl World {
         join_leader.map(|(id, _)| *id)
     }
 
-    /// The next step of the administrator or a machine after an answer of a host.
+    /// Takes the administrator's or a joining machine's next step after a host has answered.
     pub(super) fn go_on_administering(
         &mut self,
         at: HostId,
@@ -292,7 +292,7 @@ impl World {
         }
     }
 
-    /// A new voter must have entries of the log.
+    /// Checks that a new voter has entries of the log.
     pub(super) fn check_votes(&mut self) -> Result<(), Violation> {
         let voters = &self.checks.consensus_members().voters;
         if *voters == self.administrator.voters {
@@ -313,7 +313,7 @@ impl World {
         Ok(())
     }
 
-    /// A host's transport accepts these members from now on.
+    /// Makes a host's transport accept these members from now on.
     pub(super) fn follow(&mut self, id: HostId, members: &Members) {
         if let Some(host) = self.hosts.get_mut(&id) {
             host.follow(members);

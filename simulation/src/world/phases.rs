@@ -149,7 +149,8 @@ impl World {
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)
     }
 
-    /// A host that is off meanwhile, or joins, erases later, or never gets the erased data.
+    /// Waits for the erasure. A host that is off or joins meanwhile erases later, or never receives
+    /// the erased data.
     fn await_erasure(&mut self) -> Result<(), Violation> {
         if self.faults.has_administrator() {
             self.let_join();
@@ -266,7 +267,7 @@ impl World {
             let is_lost = self.hosts.get(id).is_some_and(|other| other.health == Health::Lost);
             node.model().host_is_active(*id) == Some(!is_lost)
         };
-        // If a clock went back, the log's time does not.
+        // The log's time does not go back, even if a clock did.
         let wall = host.now(self.now).wall.max(node.model().last_accepted_at());
         let is_late = node.model().next_expiry().is_some_and(|expiry| expiry.after(EXPIRED_WITHIN) <= wall);
         let leads = node.consensus().role == Role::Leader;

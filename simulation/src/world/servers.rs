@@ -15,11 +15,11 @@ use crate::disk::End;
 use crate::faults::Class;
 use crate::servers::{StepContext, Request, STEP, Site};
 
-/// Every seed that this divides has a second run, with servers.
+/// Every seed that is a multiple of this has a second run, with servers.
 pub(super) const SHARE: u64 = 16;
 /// The phase with faults is this much longer, since tasks wait for leases and for silent hosts.
 pub(super) const LONGER: Duration = Duration::from_secs(100);
-/// The longest absence of a host that has stopped in order.
+/// The longest absence of a host that has stopped gracefully.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(60);
 /// The faults that these runs leave out: they keep their hosts, and no clock leaps for an erasure.
 pub(super) const WITHOUT: [Class; 7] = [
@@ -95,7 +95,7 @@ impl World {
         self.offer(host, Input::Submit { ticket, id, by: Caller::SYSTEM, body });
     }
 
-    /// A read is answered; it may be one that confirms a host's state.
+    /// Handles the answer to a read, which may confirm a host's state.
     pub(super) fn confirm(&mut self, ticket: Ticket) {
         if let Some(SimulatedServers { site, reads }) = &mut self.servers
             && let Some((host, asked_at)) = reads.remove(&ticket)

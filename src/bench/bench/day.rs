@@ -52,7 +52,8 @@ struct Cluster {
     has_expiry: bool,
 }
 
-/// One chapter for the set-up and one for a day, whose routine is stored as version 0.2.0 did.
+/// Writes one chapter for the set-up and one for a day. Routine copies are stored as in version
+/// 0.2.0.
 pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     let servers = day.servers;
     let rounds = day.hours * ROUNDS_AN_HOUR;
@@ -74,8 +75,8 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Days with the usual chapters. In each round one address attacks, and each hour a person blocks
-/// one.
+/// Writes several days with the usual chapters. In each round one address attacks, and each hour a
+/// user blocks one.
 pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
     let servers = age.servers;
     let rounds = age.days * 24 * ROUNDS_AN_HOUR;
@@ -211,7 +212,7 @@ impl Cluster {
         {
             self.report(host, Report::Condition { server, generation: turn, condition: Condition::Running(None) })?;
         }
-        // One first copy at a time: the leader then need not search for hosts that are free.
+        // First copies run one at a time, so that the leader need not search for free hosts.
         while self.report(FIRST, Report::Due)? {
             self.do_tasks()?;
         }

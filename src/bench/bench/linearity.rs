@@ -19,7 +19,8 @@ use super::sensors::SECRET;
 
 /// Lengths to compare, each with the next one. The last is that of the longest datagram.
 const LENGTHS: [usize; 7] = [1_024, 2_048, 4_096, 8_192, 16_384, 32_768, 65_400];
-/// Maximum cost of twice the length. Two would be exact; the rest allows for caches and clocks.
+/// The maximum cost ratio for twice the length. Exactly linear would be 2; the rest allows for
+/// caches and clocks.
 const MOST: f64 = 2.3;
 /// Number of rounds; the median counts.
 const ROUNDS: usize = 9;
@@ -88,8 +89,8 @@ fn measure(
     Ok(())
 }
 
-/// Nanoseconds of the engine for a frame. Each comes from a new source, which costs most. The
-/// engine soon reads less of a known one, and its first whole readings would count more among few
+/// The engine's nanoseconds per frame. Each frame comes from a new source, which costs most. The
+/// engine soon parses less of a known source, so its first full parses would weigh more among few
 /// long frames than among many short ones.
 fn time(bytes: &mut [u8]) -> anyhow::Result<f64> {
     let mut engine = Engine::new(Policy::default(), SECRET);

@@ -22,8 +22,8 @@ use super::measurement::{self, Times, micros, rounded};
 
 /// Size of an event's encoded payload.
 const EVENT: usize = 256;
-/// Connections of one loopback address: the host takes 64 from each, so the next ones come from the
-/// next address.
+/// Connections per loopback address. The host accepts 64 from each address, so further connections
+/// use the next address.
 const CLIENTS_OF_ADDRESS: u16 = 60;
 /// Addresses that each connection blocks in turn.
 const ADDRESSES: u16 = 256;
@@ -147,8 +147,8 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
     Ok(seen)
 }
 
-/// Path and body of a connection's next request. Made before the measurement, whose
-/// processors it shares.
+/// The path and body of a connection's next request. Requests are built in advance, since that
+/// would take CPU time from the measurement.
 fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
     let block = |index: u16| {
         let [high, low] = number.to_be_bytes();
@@ -164,7 +164,7 @@ fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::
     })
 }
 
-/// Source address of a connection: loopback has more than one.
+/// The source address of a connection. On loopback, connections are spread over several addresses.
 fn source(client: &Client, number: u16) -> Option<IpAddr> {
     let last = u8::try_from(number / CLIENTS_OF_ADDRESS).unwrap_or(u8::MAX).saturating_add(1);
     let from = IpAddr::V4(Ipv4Addr::new(127, 1, 0, last));
@@ -172,7 +172,7 @@ fn source(client: &Client, number: u16) -> Option<IpAddr> {
     (target.ip().is_loopback() && target.is_ipv4()).then_some(from)
 }
 
-/// A note that makes the event as long as it should be.
+/// A note that pads the event to [`EVENT`] bytes.
 fn note() -> String {
     let event = |note: &str| {
         Event::Denylist(DenylistEvent::AddressBlocked(AddressBlocked {
@@ -219,8 +219,8 @@ impl Connection {
     }
 }
 
-/// The status of an answer, and how long head and body are together; nothing while the head is not
-/// whole.
+/// The status of an answer, and the total length of its head and body; `None` while the head is
+/// incomplete.
 fn head(read: &[u8]) -> Option<(u16, usize)> {
     let end = read.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let head = std::str::from_utf8(read.get(..end)?).ok()?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use cli::output;
 use serde::Serialize;
 
-/// Durations of single operations, in the order of their ends.
+/// Durations of single operations, in order of completion.
 #[derive(Debug, Default)]
 pub(super) struct Times(Vec<Duration>);
 
@@ -14,7 +14,7 @@ impl Times {
         self.0.push(time);
     }
 
-    /// Adds the operations of another one.
+    /// Appends the durations in `other`.
     pub(super) fn extend(&mut self, other: Self) {
         self.0.extend(other.0);
     }

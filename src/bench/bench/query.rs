@@ -92,7 +92,7 @@ fn questions(views: &ReadModels) {
     page("search-common-agent", search("ua:scanner"), 1);
     page("search-no-match", search("nobody-says-this"), 1);
     page("search-network", search("from:45.0.0.0/8"), 1);
-    // With the time that it takes to turn ten thousand names into addresses.
+    // This includes the time for turning ten thousand names into addresses.
     ask("search-customer", log, |log| {
         let page = Page { skip: 0, take: PER_PAGE };
         log.find(&search("customer:\"customer 100\""), AttackOrder::Newest, page).len()
@@ -155,7 +155,7 @@ struct QueryMeasurement {
     times: usize,
 }
 
-/// Each answer starts with a copy of the log, as the API's does.
+/// Measures one query. Each run starts with a copy of the log, as in the API.
 fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     let mut times = Times::default();
     let mut answer = 0;
@@ -170,7 +170,7 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     measurement::print_of("query", name, QueryMeasurement { p50_us, p99_us, answer, times: times.count() });
 }
 
-/// Writes the same attacks for other databases, a line each: columns with a tab between them.
+/// Writes the same attacks for other databases, as tab-separated lines.
 pub(super) fn write_rows(rows: u64, path: &Path) -> anyhow::Result<()> {
     let file = File::create(path).with_context(|| format!("create {}", path.display()))?;
     let mut out = BufWriter::with_capacity(1 << 20, file);

@@ -63,8 +63,8 @@ fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
     Ok(processor_time()?.saturating_sub(started))
 }
 
-/// Entries with the number of their events: what the rules make of attacks from ever new addresses
-/// and of failed authentications.
+/// Log entries, each with its number of events. The rules produce them from failed authentications,
+/// and from attacks that each come from a new address.
 fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
     let mut model = Model::default();
     let mut log = Vec::new();

@@ -16,7 +16,7 @@ use log_format::time::Timestamp;
 pub(super) const SPAN: Duration = Duration::from_secs(90 * 86_400 - 3_600);
 const SOURCES: u32 = 200_000;
 const AGENTS: u32 = 2_000;
-/// Most attacks are from the first ones.
+/// Country codes of two letters each. Most attacks come from the first countries.
 const COUNTRIES: &str = "USNLDEFRRUCNPLGBSGHKINVNBRIDIRTRUABGROCALTSEITESMDJPKRZAEGPKBDTHMYARMXCLCOPECZHUATCHBEFINODKIELVEEGRRSHRMKALGEAMAZKZUZMANGKETZ";
 const ACCOUNTS: u32 = 2_000;
 const TOOLS: [&str; 12] = [
@@ -125,7 +125,7 @@ fn agent(number: u32) -> Text {
     Text::new(agent.as_bytes())
 }
 
-/// A value that is always the same for an address.
+/// A made-up country, which is always the same for an address.
 fn country(source: u32) -> Option<Country> {
     let countries = u32::try_from(COUNTRIES.len()).ok()? / 2;
     let number = usize::try_from(source.wrapping_mul(31) % countries * (source % 7) / 7).ok()?;

@@ -1,5 +1,5 @@
-//! Writes the data directory of a host that has seen much, such as millions of attacks: a real log,
-//! with which `palisade serve` can start.
+//! Writes the data directory of a host with a long history, such as millions of attacks: a real
+//! log, with which `palisade serve` can start.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ use super::rows::Rows;
 /// The host's own address.
 const PEERS: u16 = 7_090;
 const CONSOLE: u16 = 7_091;
-/// Bytes per batch: so many that syncs take little of the time, and half of what the log allows.
+/// Bytes per batch: enough that syncs take little of the time, and half of what the log allows.
 const BATCH_BYTES: usize = 4 << 20;
 const TERM: Term = Term::new(1);
 const SEED: u64 = 1;

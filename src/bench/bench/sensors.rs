@@ -1,8 +1,9 @@
-//! The sensor on a capture: the cost of each stage, beside floors that no sensor can beat.
+//! The sensor on a capture: the cost of each stage, beside lower bounds (*floors*) that no sensor
+//! can beat.
 //!
 //! The whole capture is in one buffer, and every stage reads the same records, so the ratios
-//! compare the work alone. The stages run in turns in each round, and only processor time of the
-//! thread counts.
+//! compare the work alone. The stages alternate in each round, and only the thread's CPU time
+//! counts.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,16 +20,15 @@ use super::generator::{FILE_HEADER, Generator, Settings};
 
 /// Seed of the proof filter. It need not be secret in a benchmark.
 pub(super) const SECRET: [u8; 16] = *b"palisade sensing";
-/// Bytes before the message in a generated record: Ethernet, IPv4 and UDP without options. Of other
-/// captures the floor reads a few bytes too many or too few, which changes nothing of what it
-/// costs.
+/// Bytes before the message in a generated record: Ethernet, IPv4 and UDP without options. In other
+/// captures the floor reads a few bytes too many or too few, which does not change its cost.
 const HEADERS: usize = 42;
 
 /// A capture in memory.
 pub(super) struct Capture {
     bytes: Vec<u8>,
     link: LinkType,
-    /// Nanoseconds in a unit of a record's lower time.
+    /// Nanoseconds per unit of the fractional part of a record's time stamp.
     unit: u64,
 }
 
@@ -156,8 +156,7 @@ fn walk_records_count(capture: &Capture) -> u64 {
     capture.walk(|_| {})
 }
 
-/// Splits every message into lines and looks at the names of its headers. Nothing that knows what a
-/// SIP message says can do less.
+/// Splits every message into lines and reads its header names. No SIP parser can do less.
 fn read_header_names(capture: &Capture) -> u64 {
     let mut known = 0;
     capture.walk(|frame| {
@@ -180,7 +179,7 @@ fn split(bytes: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
     Some((bytes.get(..at)?, bytes.get(at + 1..)?))
 }
 
-/// The engine with no port to look at: it takes frames apart and goes no further.
+/// Runs the engine without a port to watch, so that it only decodes frames.
 fn decode_packets(capture: &Capture) -> u64 {
     play(capture, Policy { sip_ports: Vec::new(), ..Policy::default() })
 }
@@ -199,7 +198,7 @@ fn parse_messages(capture: &Capture) -> u64 {
     read
 }
 
-/// Everything: packets, messages, transactions, proofs, rules, verdicts.
+/// Runs the whole engine: packets, messages, transactions, proofs, rules and verdicts.
 fn detect(capture: &Capture) -> u64 {
     play(capture, Policy::default())
 }

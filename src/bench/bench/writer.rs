@@ -55,7 +55,7 @@ impl Measured {
     }
 }
 
-/// Measures the disk and the writer in turns and prints the results.
+/// Measures the disk and the writer alternately, and prints the results.
 pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Result<()> {
     let folder = Folder::new(folder)?;
     let mut contenders: Vec<Box<dyn Contender>> = vec![Box::new(RawFile::new(&folder.0)?)];

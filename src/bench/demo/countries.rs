@@ -15,7 +15,7 @@ const SENDERS: [&str; 2] = ["10.77.0", "198.51.100"];
 /// Made-up countries of the offices and the attackers, by the last byte.
 const MADE_UP: [(u8, &str); 7] =
     [(50, "DE"), (51, "DE"), (52, "DE"), (66, "NL"), (67, "US"), (68, "FR"), (69, "CA")];
-/// A host takes only a database that knows some well-known addresses.
+/// Well-known addresses. A host accepts only a database that knows some of them.
 const WELL_KNOWN: [(&str, &str); 5] = [
     ("8.8.8.0/24", "US"),
     ("17.0.0.0/8", "US"),

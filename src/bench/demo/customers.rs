@@ -1,23 +1,23 @@
-//! The demo's customers. Each has a server on another host, and an office.
+//! The demo's customers. Each has an office and a server. No two servers start on the same host.
 
 use std::net::SocketAddr;
 
 pub(super) struct DemoCustomer {
     pub(super) name: &'static str,
     pub(super) display_name: &'static str,
-    /// The position of its server's first host, from 0.
+    /// The index of the host on which the customer's server starts.
     pub(super) host: usize,
-    /// The last byte of its server's address.
+    /// The last byte of the server's address.
     address: u8,
-    /// The last byte of its office's address.
+    /// The last byte of the office's address.
     pub(super) office: u8,
     pub(super) phones: u32,
-    /// The share of its audio that every second phone loses.
+    /// The share of audio packets that every second phone loses.
     pub(super) loss_percent: u32,
 }
 
-/// The customer whose server has the chosen template and is attacked. Its host dies, so that is not
-/// the console's host.
+/// The customer whose server has the chosen template and is attacked. Its host dies, and therefore
+/// is not the console's host.
 pub(super) const BANK: DemoCustomer = DemoCustomer {
     name: "city-bank",
     display_name: "City Bank",
@@ -57,7 +57,7 @@ impl DemoCustomer {
         format!("host{}", self.host + 1)
     }
 
-    /// Where its server listens, on the wire of the hosts.
+    /// The SIP address of the customer's server, on the hosts' network.
     pub(super) fn sip(&self) -> SocketAddr {
         SocketAddr::from(([10, 77, 0, self.address], 5060))
     }

@@ -23,7 +23,7 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 const STOP_WITHIN: Duration = Duration::from_secs(15);
 /// Lines of a host's log shown when it fails.
 const LAST_LINES: usize = 20;
-/// Blocks in a line of progress, the newest first.
+/// The maximum number of blocks in a progress line, which shows the newest first.
 const MAX_SHOWN: usize = 8;
 
 struct Host {
@@ -127,7 +127,7 @@ impl<'a> Hosts<'a> {
         self.command_line(&["user", "one-time-password"])
     }
 
-    /// A command at the first host, to be typed.
+    /// A command line for the first host, for the user to type.
     pub(super) fn command_line(&self, words: &[&str]) -> String {
         let command = self.palisade(0, words);
         let words = std::iter::once(command.get_program()).chain(command.get_args());
@@ -174,7 +174,7 @@ impl<'a> Hosts<'a> {
         serde_json::from_slice(&output.stdout).ok()
     }
 
-    /// What a command lists at the first host that runs; nothing if it gets no answer.
+    /// Runs a listing command on the first running host. The list is empty if there is no answer.
     pub(super) fn list<T: DeserializeOwned>(&self, words: &[&str]) -> Vec<T> {
         let output = self.palisade(self.answering(), words).args(["--format", "jsonl"]).output();
         let lines = output.map(|output| output.stdout).unwrap_or_default();
@@ -236,7 +236,7 @@ impl<'a> Hosts<'a> {
     pub(super) fn show_kernel(&self, topology: &Topology) {
         let Topology::Wire { .. } = topology else { return };
         for number in 0..self.hosts.len() {
-            // The other hosts learn of its counters only with the next ping.
+            // The other hosts learn this host's counters only with the next ping.
             let cluster = self.cluster(number).unwrap_or_default();
             println!("\nhost{}: nft list ruleset", number + 1);
             let output = topology.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
@@ -255,7 +255,7 @@ impl<'a> Hosts<'a> {
 
     /// Stops the hosts with the signal that an operator would use.
     pub(super) fn stop(mut self) -> anyhow::Result<()> {
-        // The id of a process that has ended may be another's by now.
+        // The PID of a process that has ended may have been reused by now.
         for host in self.hosts.iter().filter(|host| !host.has_ended) {
             let pid = i32::try_from(host.process.id()).ok().and_then(rustix::process::Pid::from_raw);
             if let Some(pid) = pid {
@@ -296,7 +296,8 @@ impl Drop for Hosts<'_> {
     }
 }
 
-/// A host that gets the signal before it has installed its handler is killed by it.
+/// Whether the demo's signal ended the host. A host that gets the signal before it has installed
+/// its handler is killed by it.
 fn was_ended(status: ExitStatus) -> bool {
     status.signal() == Some(rustix::process::Signal::TERM.as_raw())
 }

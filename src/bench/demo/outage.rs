@@ -25,7 +25,7 @@ pub(super) struct Outage {
 enum Phase {
     Copying,
     Ready,
-    /// With the number of rings until the death.
+    /// Holds the number of rings before the host's death.
     Silent(u64),
     Ringing,
     Over,
@@ -36,7 +36,7 @@ impl Outage {
         Self { phase: Phase::Copying, since: Instant::now(), delay }
     }
 
-    /// Takes the next step if it is due, and says what has happened.
+    /// Takes the next step if it is due, and returns a line about what has happened.
     pub(super) fn advance(
         &mut self,
         hosts: &mut Hosts<'_>,

@@ -121,7 +121,7 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
     Ok(())
 }
 
-/// Runs a command on a host. The words of `line` stand between spaces; `last` follows all options.
+/// Runs a command on a host. `line` is split at spaces, and `last` follows all options.
 fn run(hosts: &Hosts<'_>, host: usize, line: &str, last: &[&str]) -> anyhow::Result<()> {
     let mut command = hosts.palisade(host, &line.split(' ').collect::<Vec<_>>());
     let output = command.args(last).output().context("run a command")?;
@@ -161,7 +161,7 @@ pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
     CUSTOMERS.iter().filter_map(line).collect()
 }
 
-/// What the cluster says of a bad call of the hotel, once there is one.
+/// The cluster's report on a bad call of the hotel, once there is one.
 pub(super) fn bad_call(hosts: &Hosts<'_>) -> Option<String> {
     let CallRecord { from, to, detail, .. } =
         hosts.list(&["server", "calls", &HOTEL.server(), "--bad"]).pop()?;

@@ -24,7 +24,7 @@ const INNER_CONSOLE_PORT: u16 = 8443;
 pub(super) enum Topology {
     /// Namespaces, as root.
     Wire {
-        /// The namespaces; gone when dropped.
+        /// Dropping this removes the namespaces.
         namespaces: Namespaces,
         /// Where the console is shown.
         console: SocketAddr,
@@ -69,7 +69,7 @@ impl Topology {
         Ok(Self::Loopback { console, hosts, recordings })
     }
 
-    /// The kind of demo, in a sentence.
+    /// A sentence that describes the kind of demo.
     pub(super) fn description(&self) -> &'static str {
         match self {
             Self::Wire { .. } => {
@@ -147,7 +147,7 @@ impl Topology {
         }
     }
 
-    /// Gives a namespace these addresses, beside its own.
+    /// Adds these addresses to a namespace.
     pub(super) fn add_sources(&self, place: DemoNamespace, numbers: &[u8]) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {

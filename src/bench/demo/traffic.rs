@@ -39,7 +39,8 @@ const RETURN_AFTER: Duration = Duration::from_secs(15);
 /// The running traffic.
 pub(super) struct Traffic {
     threads: Vec<JoinHandle<()>>,
-    /// By the customer's name. An office is opened by its thread, which is in its namespace.
+    /// The offices, by customer name. Each is opened by its own thread, which runs in the office's
+    /// namespace.
     offices: BTreeMap<&'static str, Arc<OnceLock<Office>>>,
 }
 

@@ -1,4 +1,4 @@
-//! Starts without the cluster, as the real service does them.
+//! Starts servers without the cluster, as the real service does.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ impl Engine {
         }
     }
 
-    /// What `host run-alone` does. Returns the servers that it has started.
+    /// Simulates `host run-alone`. Returns the servers that it has started.
     pub(in crate::servers) fn run_alone(
         &mut self,
         ceph: &mut Ceph,

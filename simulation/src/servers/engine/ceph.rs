@@ -27,7 +27,7 @@ pub(in crate::servers) struct Ceph {
     pub(in crate::servers) stalled: BTreeSet<HostId>,
     /// A planted defect for the control run: no client is ever refused.
     pub(in crate::servers) has_no_fence: bool,
-    /// A guest that has written into a volume which had changed behind its back.
+    /// A guest that has written into a volume which had changed without its knowledge.
     pub(in crate::servers) foreign_write: Option<(ServerId, HostId)>,
     /// The clients that may write.
     pub(super) clients: BTreeSet<(ServerId, HostId, Client)>,

@@ -26,7 +26,7 @@ enum Stage {
     /// The image may have to be made.
     New,
     Used,
-    /// Its volume was removed, and it goes with its last snapshot.
+    /// The volume was removed. The image is removed with its last snapshot.
     Left,
 }
 

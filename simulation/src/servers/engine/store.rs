@@ -18,7 +18,7 @@ pub(in crate::servers) struct Volume {
 
 #[derive(Clone, Default)]
 pub(in crate::servers) struct Store {
-    /// By server and pool.
+    /// The volumes, by server and pool.
     pub(in crate::servers) volumes: BTreeMap<(ServerId, String), Volume>,
     pub(in crate::servers) drafts: BTreeSet<ServerId>,
     pub(in crate::servers) snapshots: BTreeMap<Key, u64>,

@@ -12,7 +12,7 @@ use super::{Ceph, Engine, EngineDefect, Key, SHARED, problem};
 /// What a service knows of a server's volumes.
 #[derive(Clone, Default)]
 pub(super) struct Record {
-    /// The pool of the volume that was last made or started, and the epoch of that.
+    /// The pool of the volume that was last made or started, and the epoch in which that happened.
     volume: Option<(String, Epoch)>,
     second: Option<String>,
     /// The epoch of the last move within the host whose other volume is gone.
@@ -102,7 +102,7 @@ impl Engine {
         Ok(true)
     }
 
-    /// Fills the draft, unless the volume is there.
+    /// Fills the draft, unless the volume already exists.
     pub(super) fn make_volume(
         &mut self,
         ceph: &mut Ceph,

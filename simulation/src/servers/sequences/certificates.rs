@@ -1,4 +1,5 @@
-//! The step that gives a server a certificate's name, and the check that no name has two servers.
+//! The step that gives a server a certificate's name, and the check that no name belongs to two
+//! servers.
 
 use std::collections::BTreeSet;
 

@@ -45,20 +45,22 @@ pub(super) struct Machine {
     pub(super) power: Power,
     /// Whether the machine reaches only the phones and Ceph.
     pub(super) is_cut: bool,
-    /// Whether the disk of its log hangs. It is then cut off, except that its pings arrive.
+    /// Whether the disk of the machine's log hangs. The machine is then cut off, except that its
+    /// pings arrive.
     pub(super) is_hung: bool,
-    /// Whether Palisade does not run there, and does not start at a boot. It is then cut off, too.
+    /// Whether Palisade is down on the machine, and does not start at a boot. The machine is then
+    /// cut off, too.
     pub(super) is_crashed: bool,
-    /// Its uplinks and pools that are broken.
+    /// The machine's broken uplinks and pools.
     pub(super) faults: BTreeSet<HostFault>,
     pub(super) booted_at: Duration,
-    /// When its cable was last plugged in.
+    /// When the machine's cable was last plugged in.
     pub(super) connected_since: Duration,
-    /// Whether a majority has confirmed its state since its boot.
+    /// Whether a majority has confirmed the host's state since its boot.
     pub(super) is_confirmed: bool,
-    /// Since when it is a member that reaches a majority.
+    /// Since when the host has been a member that reaches a majority.
     pub(super) in_majority_since: Option<Duration>,
-    /// The state that it has, unless that is the newest one.
+    /// The host's outdated state; `None` if it has the newest one.
     old_state: Option<Rc<Compute>>,
     heard_at: Duration,
 }
@@ -159,7 +161,7 @@ impl Cluster {
         self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
     }
 
-    /// A new system runs on the machine of a host that is off, and the disk of its pools stays.
+    /// Installs a new system on the machine of a host that is off. The disk with its pools is kept.
     pub(super) fn reinstall(&mut self, former: HostId, host: HostId) {
         let disk = self.engine(former).map(|engine| std::mem::take(&mut engine.disk)).unwrap_or_default();
         self.set_power(former, Power::Gone);
@@ -232,7 +234,8 @@ impl Cluster {
         self.set_cut(survivor, false);
     }
 
-    /// Below three hosts only the first one votes, and no host has leases.
+    /// Updates the votes. With fewer than three hosts only the first one votes, and no host has
+    /// leases.
     fn count_votes(&mut self) {
         let members = self.members();
         let voters = members.iter().take(if members.len() < 3 { 1 } else { members.len() });
@@ -435,7 +438,7 @@ impl Cluster {
         self.decide(self.any_host(), HOUSEKEEPING, CommandBody::compute(ComputeCommand::RemoteReport(report)))
     }
 
-    /// Submits a person's command. The error is the text of its refusal.
+    /// Submits a user's command. The error is the text of its refusal.
     pub(super) fn ask(&mut self, body: CommandBody) -> Result<(), String> {
         self.ask_from(self.any_host(), body)
     }
@@ -484,7 +487,8 @@ impl Cluster {
         }
     }
 
-    /// Does what a start does, so that the rules are also judged on a state that was saved.
+    /// Saves and reloads the state as a restart does, so that the rules are also judged on a saved
+    /// state.
     fn go_on_from_saved_state(&mut self) {
         let folded =
             Folded { model: std::mem::take(&mut self.model), views: std::mem::take(&mut self.views) };

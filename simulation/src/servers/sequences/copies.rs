@@ -1,4 +1,4 @@
-//! The steps in which people work with jobs, datasets and the site.
+//! The steps in which users work with jobs, datasets and the site.
 
 use log_format::event::{
     Dataset, Destination, FailoverMode, PoolChange, PoolRef, Repository, Retention, Schedule, SnapshotPurpose,
@@ -171,8 +171,8 @@ impl World {
         self.ask(Side::Source, &format!("storage {verb} --host h{host}"), command).ok()
     }
 
-    /// The source's servers of which the site has a point and that it does not run. Of several with
-    /// one name, the newest comes first.
+    /// The source's servers for which the site has a recovery point, and which it does not run.
+    /// Among servers with the same name, the newest comes first.
     fn points_at_site(&self) -> Vec<(String, ServerId)> {
         let state = self.site.state();
         let waiting = state.servers_of_source(SOURCE).filter(|(id, _)| state.server(*id).is_none());

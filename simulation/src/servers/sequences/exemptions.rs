@@ -29,14 +29,14 @@ exemptions! {
     MajorityLease "a server without a gateway that fences it needs a majority, or its standbys (failover.md)",
     SplitSwitch "hosts that reach the router and not each other may both run a server (failover.md)",
     RunAlone "after `host run-alone`, a server may run twice until the hosts hear each other (emergency.md)",
-    // A person has chosen it.
+    // A user has chosen this outcome.
     CopiesOff "a person has switched the server's copies off",
     CopiesChanged "a person has changed or removed the server's copies during its move",
     HostRemoved "a person has removed a host during a move",
     LeavesCeph "a move out of a shared pool gives up the hosts that share it",
     CustomerRemoved "a person has removed the server's customer",
     SharedAddress "a person has allowed two servers one address",
-    // A fault still lasts.
+    // A fault is still active.
     HostAway "a host is off, hangs or has no majority",
     NoLeader "the cluster has no leader",
     PoolsBroken "the pools of all other hosts are broken",
@@ -55,7 +55,7 @@ exemptions! {
     SnapshotInImage "the snapshot stays listed in its image in Ceph",
     BaseSnapshot "the snapshot is only the base of a copy elsewhere",
     BeforeRollback "the data is in the snapshot that a rollback has taken",
-    // The judge cannot know what is right, and leaves the check out.
+    // The judge cannot know what is right, and skips the check.
     NoRest "not judged: the clusters have not come to rest",
     DesiredPowerUnknown "not judged: the orders leave open whether the server is to run",
     OriginalUnknown "not judged: a cluster cannot know whether the original of a copy has its trunks",

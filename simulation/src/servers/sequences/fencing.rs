@@ -1,4 +1,4 @@
-//! The steps in which Palisade's own machinery fails, and those of the phones' network.
+//! The steps in which Palisade itself fails, and those that affect the phones' network.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::world::{Side, World};
 use crate::servers::phones::{PathFault, Freeze};
 
 impl World {
-    /// From now on the hosts run fence agents, and rule 9 is judged.
+    /// Starts fence agents on the hosts. From then on, rule 9 is judged.
     pub(super) fn start_agents(&mut self, _: &mut Choice) -> Option<()> {
         self.source.site.phones.has_agents = !self.judge.plain.is_released_version;
         self.judge.plain.is_judged = true;
@@ -26,7 +26,7 @@ impl World {
         Some(())
     }
 
-    /// The network becomes a switch of the administrator's, with a router.
+    /// Makes the network a switch with a router, which the administrator manages.
     pub(super) fn connect_phones(&mut self, _: &mut Choice) -> Option<()> {
         let lan = self.source.state().network("lan")?.clone();
         self.source
@@ -161,7 +161,7 @@ impl World {
         Some(())
     }
 
-    /// The other hosts lose their power, and a person starts the servers on the one that is left.
+    /// The other hosts lose their power, and a user starts the servers on the remaining host.
     pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| self.source.is(host, |machine| machine.power == Power::On))?;
         let others = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));

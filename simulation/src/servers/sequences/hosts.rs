@@ -1,4 +1,4 @@
-//! The steps in which hosts fail, come back, are emptied, leave and join.
+//! The steps in which hosts fail, come back, are drained, leave and join.
 
 use log_format::event::HostFault;
 use log_format::ids::HostId;
@@ -97,7 +97,8 @@ impl World {
         Some(())
     }
 
-    /// Sometimes the switch fails, and so the uplinks of all hosts.
+    /// Breaks a host's uplink. Sometimes the switch fails instead, which breaks the uplinks of all
+    /// hosts.
     pub(super) fn pull_uplink(&mut self, choice: &mut Choice) -> Option<()> {
         let network = self.source.state().networks().next()?.name.clone();
         let hosts = if choice.chance_per_mille(200) { self.source.members() } else { vec![self.busy_host(choice)?] };
@@ -191,7 +192,7 @@ impl World {
     }
 
     pub(super) fn remove_named_host(&mut self, host: HostId) -> Option<()> {
-        // The consensus lets a removal wait while the hosts that stay would have no majority.
+        // Consensus delays a removal while the remaining hosts would have no majority.
         let staying = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
         let answering = staying.iter().filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
@@ -215,7 +216,7 @@ impl World {
         Some(())
     }
 
-    /// Loses all hosts but one, which goes on alone.
+    /// Loses all hosts but one, which continues alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
         let is_left = |host| self.source.is(host, |machine| machine.power != Power::Gone);
         let survivor = choice

@@ -23,7 +23,7 @@ pub(super) const SOURCE: &str = "main";
 pub(super) const SITE_HOST: HostId = HostId::new(1);
 pub(super) const CLUSTER: ClusterId = ClusterId::new([7; 16]);
 const PAIRING: PairingId = PairingId::new([0x5a; 16]);
-/// How often the source's leader asks the site, as in the product.
+/// How often the source's leader polls the site, as in the product.
 const VISIT_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
@@ -31,11 +31,11 @@ pub(super) struct Link {
     pub(super) is_cut: bool,
     /// Since when the site answers the source's hosts.
     pub(super) up_since: Option<Duration>,
-    /// When the source's leader last spoke to the site, and when it does so next.
+    /// When the source's leader last polled the site, and when it does so next.
     pub(super) visits: (Duration, Duration),
 }
 
-/// Turns a server's id at the source into that at the site, and back.
+/// Converts a server's id at the source to its id at the site, or the reverse.
 pub(super) fn other_id(id: ServerId) -> ServerId {
     ServerId::new((u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes())
 }

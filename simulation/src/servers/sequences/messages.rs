@@ -97,7 +97,8 @@ pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> Comp
     })
 }
 
-/// A restore command. The point's id selects its options, so that they use no random number.
+/// A restore command. The recovery point's id selects the options, so that no random number is
+/// consumed.
 pub(super) fn restore(
     point: &RecoveryPoint,
     name: String,

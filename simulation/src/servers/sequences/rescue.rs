@@ -13,7 +13,7 @@ use super::steps::Choice;
 use super::world::{Side, World};
 use super::{Check, Exemption};
 
-/// More rounds than the longest recovery takes.
+/// The limit on rounds of following advice. The longest recovery takes fewer.
 const MOST_ROUNDS: usize = 8;
 
 impl World {

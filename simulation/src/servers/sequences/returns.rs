@@ -17,7 +17,7 @@ const PORT: u16 = 7_100;
 
 impl World {
     /// A host loses its system disk, and joins again with its pool. Sometimes a user removes it
-    /// first, so that the cluster takes it for a new member.
+    /// first, so that the cluster treats it as a new member.
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
         let former =
             self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
@@ -79,7 +79,7 @@ impl World {
         Some(())
     }
 
-    /// A host gets another address, perhaps one that a server has forwards at.
+    /// A host gets another address, perhaps one at which a server has port forwards.
     pub(super) fn renumber(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |_| true).filter(|host| self.source.follows(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
@@ -113,7 +113,7 @@ impl World {
         .ok()
     }
 
-    /// Without a deleted server, a person deletes the wrong one first.
+    /// Undeletes a server. If none is deleted, a user first deletes one by mistake.
     pub(super) fn undelete(&mut self, choice: &mut Choice) -> Option<()> {
         if self.source.state().kept_servers().next().is_none() {
             let server = choice.server(self, Side::Source, |_| true)?;
@@ -168,7 +168,7 @@ impl World {
         Some(())
     }
 
-    /// Without a removed customer, a person removes one first.
+    /// Undoes a customer's removal. If no customer is removed, a user first removes one.
     pub(super) fn undo_removal(&mut self, choice: &mut Choice) -> Option<()> {
         if self.source.state().kept_customers().next().is_none() {
             self.remove_customer(choice)?;

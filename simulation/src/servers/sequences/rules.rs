@@ -32,12 +32,12 @@ use super::{Check, Exemption, Verdict};
 /// A server that runs on a host.
 type Guest = (Side, HostId, ServerId);
 
-/// What people have asked for and what servers have written, apart from what the logs say.
+/// What users have asked for and what servers have written, tracked independently of the logs.
 #[derive(Default)]
 pub(super) struct Judge {
     pub(super) verdict: Verdict,
     writes: Writes,
-    /// Changes when a volume or a snapshot comes or goes.
+    /// Changes whenever a volume or a snapshot is added or removed.
     storage_revision: u64,
     /// What each server's own volume last held.
     newest: BTreeMap<ServerKey, Write>,
@@ -49,21 +49,22 @@ pub(super) struct Judge {
     troubled_at: BTreeMap<HostId, Duration>,
     /// The running servers, each with its exemption for running twice.
     guests: BTreeMap<Guest, Option<Exemption>>,
-    /// What people want of each server, and since when.
+    /// The power state that users want for each server, and since when.
     desired_powers: BTreeMap<ServerKey, (DesiredPower, Duration)>,
-    /// The servers whose deletion a person has confirmed.
+    /// The servers whose deletion a user has confirmed.
     deleted: BTreeSet<ServerKey>,
-    /// The servers that may call only at home, and whether each was seen with that filter.
+    /// The servers that are restricted to domestic calls, and whether each was seen with that
+    /// filter.
     restricted: BTreeMap<ServerKey, bool>,
-    /// The ports that people have closed at the servers of the source.
+    /// The ports that users have closed on the source's servers.
     closed: BTreeMap<ServerKey, ports::Closed>,
     /// The suspended customers.
     suspended: BTreeSet<String>,
-    /// The servers of customers whose removal a person has confirmed.
+    /// The servers of customers whose removal a user has confirmed.
     given_up: BTreeSet<ServerKey>,
     /// The site's servers that must not run because of their state at the source.
     barred: BTreeSet<ServerId>,
-    /// The site's servers that became its own when a pairing ended. Their source has no say.
+    /// The servers that the site kept when a pairing ended. Their source no longer controls them.
     kept_by_site: BTreeSet<ServerId>,
     /// When each server of the source last got another state or another address.
     changed_at: BTreeMap<ServerId, Duration>,
@@ -84,7 +85,7 @@ pub(super) struct Judge {
     ahead_of_disk: BTreeMap<ServerId, Write>,
     /// How many hosts had a recovery point when each open move began, and why fewer may remain.
     moves: BTreeMap<TaskId, (usize, Option<Exemption>)>,
-    /// What `readiness` said before the last death, until something else happens.
+    /// The forecast of `readiness` before the last host's death. Any later event clears it.
     pub(super) forecast: Option<Forecast>,
     pub(super) plain: plain::Paths,
     targets: full_copies::Targets,
@@ -101,7 +102,7 @@ impl World {
         }
     }
 
-    /// Reads the entries that the logs have got since the last call.
+    /// Reads the entries that were added to the logs since the last call.
     pub(super) fn read_news(&mut self) {
         self.watch_names();
         for side in Side::BOTH {

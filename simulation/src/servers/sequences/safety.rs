@@ -1,4 +1,4 @@
-//! The steps in which people work with the defaults, and with a server's own safety.
+//! The steps in which users change the cluster's defaults, and a server's own safety settings.
 
 use std::time::Duration;
 

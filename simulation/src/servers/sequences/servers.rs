@@ -1,4 +1,4 @@
-//! The steps in which people work with servers and customers.
+//! The steps in which users work with servers and customers.
 
 use std::net::IpAddr;
 
@@ -25,7 +25,7 @@ use crate::servers::users::new_server;
 /// More servers would make a sequence slower, and a second step on the same server rarer.
 const MOST_SERVERS: usize = 5;
 
-/// One of so few addresses that servers collide.
+/// Picks an address from a set so small that servers collide.
 fn address(choice: &mut Choice) -> IpAddr {
     [10, 1, 0, 2 + choice.prng.bytes::<1>()[0] % 7].into()
 }
@@ -252,7 +252,7 @@ impl World {
         )
         .ok()?;
         self.note_restriction((side, server.id), is_home);
-        // A person who chooses about a server's trunks has looked at its accounts.
+        // A user who decides about a server's trunks has reviewed its accounts.
         self.give_own_trunk((side, server.id));
         Some(())
     }
@@ -269,7 +269,8 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         self.ask(side, &format!("server stop {}", server.profile.name), ComputeCommand::Stop { server: server.id, grace_seconds: None })
             .ok()?;
-        // The stop of a server that something else has stopped says nothing about later.
+        // Stopping a server that something else has already stopped does not decide whether it
+        // should run later.
         let is_taken_over = self.state(side).takeover_of(&server).is_some();
         if server.is_on || is_taken_over {
             self.set_desired_power((side, server.id), DesiredPower::Off);
@@ -302,15 +303,16 @@ impl World {
         Some(())
     }
 
-    /// The same work for all servers. Sometimes a user stops one of them before the batch reaches
-    /// it.
+    /// Runs the same operation on all servers. Sometimes a user stops one of them before the batch
+    /// reaches it.
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
         let side = Side::Source;
         let action = *choice.prng.pick(BatchAction::ALL.split_last()?.1)?;
         let one = choice.server(self, side, |_| true)?;
         let state = self.state(side);
         let servers = Vec::from_iter(state.servers().map(|server| server.id));
-        // A batch can start none of the others, and their stop says nothing about later.
+        // A batch cannot start the other servers, and stopping them does not decide whether they
+        // should run later.
         let is_free = |id: &ServerId| {
             !self.is_suspended((side, *id))
                 && !self.is_deleted((side, *id))

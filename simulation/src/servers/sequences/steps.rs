@@ -12,7 +12,7 @@ use super::world::{Side, World};
 use crate::prng::Prng;
 use crate::servers::plain::has_agents;
 
-/// The steps of a sequence after its set-up.
+/// The number of steps in a sequence after its set-up.
 const LENGTH: u64 = 40;
 
 /// Plays a user's action or a machine's fault. `None`: nothing suits the step.
@@ -295,7 +295,7 @@ pub(super) struct Choice {
 }
 
 impl Choice {
-    /// Chooses by a name, so that the choice stays when shrinking takes other candidates away.
+    /// Chooses by name, so that the choice stays the same when shrinking removes other candidates.
     pub(super) fn among<T, K: Hash>(
         &mut self,
         all: impl IntoIterator<Item = T>,
@@ -323,7 +323,7 @@ impl Choice {
         }
     }
 
-    /// Chooses a server that suits, or sometimes any server.
+    /// Chooses a server that matches `suits`, or sometimes any server.
     pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Server) -> bool) -> Option<Server> {
         let is_any = self.chance_per_mille(200) || !world.state(side).servers().any(&suits);
         let all = world.state(side).servers().filter(|server| is_any || suits(server));
@@ -335,7 +335,7 @@ impl Choice {
         Some((side, self.server(world, side, |_| true)?))
     }
 
-    /// Chooses a recovery point that suits, or sometimes any.
+    /// Chooses a matching recovery point, or sometimes any recovery point.
     pub(super) fn point(
         &mut self,
         world: &World,
@@ -350,7 +350,7 @@ impl Choice {
         if self.chance_per_mille(700) { same.next_back() } else { same.next() }.cloned()
     }
 
-    /// Chooses a member of the source that suits, or sometimes any member.
+    /// Chooses a member of the source that matches `suits`, or sometimes any member.
     pub(super) fn host(&mut self, world: &World, suits: impl Fn(HostId) -> bool) -> Option<HostId> {
         let members = world.source.members();
         let is_any = self.chance_per_mille(200) || !members.iter().any(|host| suits(*host));

@@ -23,12 +23,12 @@ pub struct Stored {
     /// Why the sequence is kept.
     pub comment: String,
     pub steps: Vec<Step>,
-    /// As [`Verdict::actions`].
+    /// Has the same form as [`Verdict::actions`].
     pub actions: Vec<Vec<String>>,
 }
 
 impl Stored {
-    /// Describes the first step that has done something else in a replay.
+    /// Describes the first step that behaved differently in a replay.
     pub fn deviation(&self, replay: &Verdict) -> Option<String> {
         let mut all = self.steps.iter().zip(self.actions.iter().zip(&replay.actions));
         let (step, (stored, played)) = all.find(|(_, (stored, played))| stored != played)?;

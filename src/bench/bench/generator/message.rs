@@ -86,7 +86,7 @@ impl<'a> MessageFields<'a> {
     fn new(due: &'a Due, place: u64, phones: u64) -> Self {
         let is_attack = due.step.is_attack();
         let phone = due.id & 0xff_ffff;
-        // The same for request and answer of one transaction.
+        // The token is the same for the request and the answer of one transaction.
         let token =
             |cseq: u32| Random(due.id ^ (u64::from(cseq) << 40) ^ if is_attack { 0x77 } else { 0 }).next();
         let attempt = match (is_attack, due.step) {
@@ -275,7 +275,7 @@ fn method(step: Step) -> &'static str {
     }
 }
 
-/// Ethernet, IPv4 and UDP around a message, with right checksums.
+/// Wraps a message in Ethernet, IPv4 and UDP, with correct checksums.
 fn frame(fields: &MessageFields<'_>, place: u64, text: &[u8], out: &mut Vec<u8>) {
     const ETHERNET_IPV4: [u8; 2] = [8, 0];
     let [_, second, third, fourth] = fields.due.client.to_be_bytes();

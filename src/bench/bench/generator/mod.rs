@@ -39,18 +39,18 @@ const NINES: u64 = 100_000;
 pub(crate) struct Settings {
     /// SIP messages, one per record.
     pub(crate) messages: u64,
-    /// Messages a second of the capture's own time.
+    /// Messages per second, by the capture's time stamps.
     pub(crate) per_second: u64,
     /// Phones, those in offices included.
     pub(crate) phones: u64,
-    /// Addresses of 50 phones each.
+    /// The number of addresses with 50 phones each.
     pub(crate) offices: u64,
-    /// Attackers; a twentieth as many more stop after nine guesses.
+    /// The number of attackers. A twentieth as many are added that stop after nine guesses.
     pub(crate) attackers: u64,
-    /// Share of the attackers' packets, in hundredths.
+    /// The attackers' share of the packets, in percent.
     pub(crate) attack_percent: u64,
-    /// Bad registrations within the window that make an attacker: what the truth calls the
-    /// crossing.
+    /// The number of bad registrations within the window that makes a source an attacker. The truth
+    /// table calls that moment the crossing.
     pub(crate) threshold: usize,
     pub(crate) window_seconds: u64,
     /// Seed for everything else.
@@ -111,7 +111,7 @@ enum Variant {
     WrongPassword,
     /// A guess every seven seconds.
     Slow,
-    /// An extension that exists: it is challenged.
+    /// An extension that exists, so the request is challenged.
     Exists,
 }
 
@@ -122,7 +122,8 @@ struct Due {
     variant: Variant,
     /// The phone's or attacker's address.
     client: u32,
-    /// The phone's or attacker's number; of a call, with the call's number above 24 bits.
+    /// The phone's or attacker's number. For a call, the bits above the lowest 24 hold the call's
+    /// number.
     id: u64,
     cseq: u32,
     /// The position of the message that led to this one.
@@ -238,7 +239,7 @@ impl Generator {
         self.writer.record(&due, place, at).map(Some)
     }
 
-    /// What is true of every attacker, and of every phone whose password is wrong, by address.
+    /// The true role of every attacker, and of every phone with a wrong password, by address.
     pub(crate) fn truth(&self) -> &BTreeMap<u32, Source> {
         &self.truth
     }
@@ -248,7 +249,7 @@ impl Generator {
         BEGIN + place * 1_000_000 / self.settings.per_second
     }
 
-    /// How many packets come in so many microseconds.
+    /// The number of packets in `micros` microseconds.
     fn packets_in(&self, micros: u64) -> u64 {
         micros * self.settings.per_second / 1_000_000
     }
@@ -289,7 +290,8 @@ impl Generator {
             *left -= 1;
             return (number, attacker_address(number), Step::Guess);
         }
-        // They become active one after the other over the first four fifths of the capture.
+        // The attackers become active one after the other over the first four fifths of the
+        // capture.
         let Settings { messages, attackers, .. } = self.settings;
         let active = (1 + place * attackers * 10 / (messages * 8)).min(attackers);
         let id = loop {
@@ -460,7 +462,7 @@ impl Step {
     }
 }
 
-/// 203.x.y.z, the same for the same number.
+/// An attacker's address in 203.0.0.0/8. The same number always gives the same address.
 fn attacker_address(number: u64) -> u32 {
     let hash = u32::try_from(number.wrapping_mul(2_654_435_761) & 0xff_ffff).unwrap_or(0);
     let last = u32::try_from(1 + number % 250).unwrap_or(0);

@@ -20,7 +20,8 @@ impl World {
         BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
-    /// A person has removed copies of one server or of any, so its move need not keep their number.
+    /// Exempts the moves of one server, or of all, from keeping their number of copies, since a
+    /// user has removed copies.
     pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<ServerId>, exemption: Exemption) {
         for (id, (_, other_exemption)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
@@ -49,7 +50,8 @@ impl World {
                     tried.insert(plan.schedule.name.clone());
                 });
         } else if let TaskKind::Move { .. } = task.work {
-            // The points of a server whose copies a person has just switched off are about to go.
+            // The recovery points of a server whose copies a user has just switched off are about
+            // to be removed.
             let is_copied = state.server(id).is_some_and(|server| {
                 state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
@@ -112,7 +114,7 @@ impl World {
         }
     }
 
-    /// Whether the pool of any other host takes writes.
+    /// Whether the pool of any other host accepts writes.
     fn has_pool_beside(&self, place: &PoolRef) -> bool {
         let broken = HostFault::Pool(place.pool.clone());
         let mut others = self.source.members().into_iter().filter(|host| *host != place.host);

@@ -1,4 +1,4 @@
-//! Rule 8: what `readiness` says before a host dies is what then happens, server by server.
+//! Rule 8: what `readiness` forecasts before a host dies then happens, server by server.
 
 use log_format::event::TaskKind;
 use log_format::ids::{HostId, ServerId};

@@ -73,7 +73,7 @@ impl World {
         Some(())
     }
 
-    /// Whether a person's affinity settings ask for the new target, wherever the old copies lie.
+    /// Whether a user's affinity settings require the new target, wherever the old copies are.
     fn is_asked_for(&self, id: ServerId, former: HostId, new: HostId) -> bool {
         let state = self.source.state();
         let Some(server) = state.server(id) else { return false };
@@ -87,7 +87,7 @@ impl World {
         })
     }
 
-    /// A full copy must give way once the former target is back.
+    /// Checks that a full copy is abandoned once the former target is back.
     fn check_extent(&mut self, task: TaskId) -> Option<()> {
         let Some(task) = self.source.state().task(task).filter(|task| task.end.is_none()) else {
             return self.judge.targets.replaced.remove(&task).map(drop);

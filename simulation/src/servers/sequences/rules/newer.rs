@@ -1,5 +1,5 @@
 //! Rule 1 where a server has two states: the newer one wins, or is kept. Each step begins at rest
-//! and with a well server, so that it knows what must come out.
+//! and with a healthy server, so that the expected result is known.
 
 use projections::decide::{ComputeCommand, Server};
 
@@ -25,7 +25,7 @@ impl World {
         choice.server(self, Side::Source, is_well).filter(is_well)
     }
 
-    /// A person takes a server over from a host that works, and names no point.
+    /// A user takes a server over from a healthy host, and names no recovery point.
     pub(in crate::servers::sequences) fn take_over_healthy(&mut self, choice: &mut Choice) -> Option<()> {
         let server = self.well_server(choice)?;
         let key = (Side::Source, server.id);

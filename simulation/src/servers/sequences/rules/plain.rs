@@ -1,4 +1,4 @@
-//! Rule 9: no worse than plain LXC. A server whose host, pool and path to the phones are well
+//! Rule 9: no worse than plain LXC. A server whose host, pool and path to the phones are healthy
 //! answers, and loses no write.
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
-/// How long a host listens before it plugs a server in again, and a moment.
+/// How long a host listens before it reconnects a server, plus a margin.
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
 /// How long hosts need a majority to test the path of their claims, and to let the gateway fence a
 /// server.
@@ -27,7 +27,7 @@ const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 #[derive(Default)]
 pub(in crate::servers::sequences) struct Paths {
     pub(in crate::servers::sequences) is_judged: bool,
-    /// The control: no host runs a fence agent.
+    /// Whether this is the control run, in which no host runs a fence agent.
     pub(in crate::servers::sequences) is_released_version: bool,
     /// Since when the network has a router that is to fence its servers.
     pub(in crate::servers::sequences) gateway_since: Option<Duration>,
@@ -35,12 +35,14 @@ pub(in crate::servers::sequences) struct Paths {
     well_since: BTreeMap<HostId, Duration>,
     /// Since when the whole cluster is without a fault.
     calm_since: Option<Duration>,
-    /// Since when each running server is where it is, and whether its gateway must fence it by now.
+    /// Since when each running server has been on its host, and whether its gateway must fence it
+    /// by now.
     stays: BTreeMap<(HostId, ServerId), (Duration, bool)>,
-    /// When the switch was last split, and when each host's bridge was last whole.
+    /// When the switch was last split, and when each host's bridge was last intact.
     split_at: Option<Duration>,
     unfiltered_at: BTreeMap<HostId, Duration>,
-    /// Since when each host is well, follows the leader, and has a server that phones reach.
+    /// Since when each host has been healthy, has followed the leader, and has had a server that
+    /// phones reach.
     serving_since: BTreeMap<HostId, Duration>,
     /// The servers that have just hung, and that their standbys must find silent.
     pub(in crate::servers::sequences) hung: Vec<ServerId>,
@@ -51,7 +53,7 @@ impl World {
         self.judge.guests.insert(guest, Some(exemption));
     }
 
-    /// Whether hosts cannot hear each other's claims, or could not a moment ago.
+    /// Whether hosts cannot receive each other's claims, or could not a moment ago.
     pub(super) fn is_split(&self) -> bool {
         self.judge.plain.split_at.is_some_and(|at| self.now <= at + Duration::from_secs(1))
     }
@@ -191,8 +193,8 @@ impl World {
         }
     }
 
-    /// A server that serves its phones stays, even if no agent and no answer to its standby says
-    /// so.
+    /// Checks that a server which serves its phones does not fail over, even if neither an agent
+    /// nor an answer to its standby shows that it is alive.
     pub(super) fn check_failover_from_frozen_agent(&mut self, task: &Task, id: ServerId) {
         let site = &self.source.site;
         let from = task.at.host;
@@ -210,7 +212,7 @@ impl World {
         }
     }
 
-    /// A failover has given a server older data on another host.
+    /// Judges a failover that has given a server older data on another host.
     pub(super) fn check_failover(&mut self, task: &Task, id: ServerId) {
         if !self.judge.plain.is_judged || !task.is_failover() {
             return;
@@ -243,7 +245,8 @@ impl World {
         }
     }
 
-    /// A host on which Palisade does not start runs the servers that no other host could have.
+    /// Checks that a host on which Palisade does not start runs the servers that no other host
+    /// could have.
     pub(super) fn check_boots(&mut self) {
         let is_due = |server: &&Server| {
             let host = server.place.host;

@@ -1,4 +1,4 @@
-//! Rule 2: a port that a person has closed stays closed, wherever its server and its copies run.
+//! Rule 2: a port that a user has closed stays closed, wherever its server and its copies run.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,14 @@ use log_format::event::{InboundPorts, PortRange, Protocol, ServerOption, ServerS
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
-/// The ports of TCP that people close.
+/// The TCP ports that users close.
 pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange { first: 20, last: 35 };
 
 /// The closed ports of one server.
 #[derive(Default)]
 pub(super) struct Closed {
     wanted: BTreeSet<u16>,
-    /// Those that a host was once seen to keep closed.
+    /// The ports that a host was once seen to keep closed.
     seen: BTreeSet<u16>,
 }
 
@@ -27,7 +27,8 @@ impl World {
         self.judge.closed.entry(server).or_default().wanted.insert(port);
     }
 
-    /// A copy has closed what its settings had closed, and what its `original` has closed by now.
+    /// Records a copy's closed ports: those in its settings, and those that its `original` has
+    /// closed by now.
     pub(in crate::servers::sequences) fn note_ports_of_copy(
         &mut self,
         new: ServerKey,
@@ -46,8 +47,8 @@ impl World {
         }
     }
 
-    /// The order does not reach a host that is away, but a port that was once seen closed must stay
-    /// so.
+    /// Checks that a port which was once seen closed stays closed. A port may be open before that,
+    /// since the order does not reach an absent host.
     pub(super) fn check_closed_ports(&mut self) {
         let running = Vec::from_iter(self.online_servers(false).map(|(guest, definition, _)| {
             let rules = ServerOption::ports(&definition.options).unwrap_or(InboundPorts::OPEN);

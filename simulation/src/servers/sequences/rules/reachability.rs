@@ -98,8 +98,8 @@ impl World {
             && self.judge.grants.servers.get(&server.id).is_some_and(|options| !options.forwards.iter().all(is_held))
     }
 
-    /// Whether a host with this address was renumbered. Forwards at a host's own address follow it
-    /// to its new address.
+    /// Whether forwards at this address follow their host to a new address. They do if it is the
+    /// host's own address, outside all networks of the cluster.
     fn is_renumbered(&self, address: IpAddr) -> bool {
         self.source.state().network_with(address).is_none()
     }

@@ -1,5 +1,5 @@
-//! What comes back is whole: an undeleted server has its last write, a forward lies at an address
-//! of its host, and a failover that the cluster has promised succeeds.
+//! Whatever comes back is complete: an undeleted server has its last write, a forward uses an
+//! address of its host, and a failover that the cluster has promised succeeds.
 
 use log_format::event::{TaskKind, TaskOutcome, Step};
 use log_format::ids::ServerId;
@@ -52,7 +52,8 @@ impl World {
         }
     }
 
-    /// Only a fault that the cluster could not know of when it began a failover may make it fail.
+    /// Checks that a failover fails only because of a fault that the cluster could not know of when
+    /// it began.
     fn check_promise(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
         let is_promised = self.source.members().len() >= 3 || self.source.follows(task.at.host);

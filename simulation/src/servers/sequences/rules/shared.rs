@@ -1,5 +1,5 @@
 //! Rule 1 in a shared pool: the running server has the newest write, no write of a fenced host
-//! arrives, and Ceph holds what the log names. A trouble of Ceph moves no server.
+//! arrives, and Ceph holds what the log names. A fault of Ceph moves no server.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +35,8 @@ impl World {
         }
     }
 
-    /// A person who names a point asks for its data. A rollback that fails may have brought it too.
+    /// Records that a user who names a recovery point wants its data. A failed rollback may have
+    /// restored that data too.
     pub(super) fn note_chosen_point(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
         let is_taken_over = task.changes_host() && task.source_point().is_some() && !task.is_failover();
         if matches!(task.work, TaskKind::Rollback { .. })

@@ -1,5 +1,5 @@
-//! Rule 9 for updates: a bad one reaches one server, and that server does not keep it. A good
-//! one stays.
+//! Rule 9 for updates: a bad update reaches only one server, which does not keep it. A good update
+//! stays.
 
 use log_format::event::{TaskKind, BatchItemState};
 use log_format::ids::{HostId, TaskId};
