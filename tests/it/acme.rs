@@ -1,4 +1,4 @@
-//! Certificates from pebble. This is a share of `make test-certificates`.
+//! Certificates from pebble, the ACME test server. This runs a subset of `make test-certificates`.
 
 #![cfg(test)]
 

@@ -55,7 +55,7 @@ fn checkpointed(cluster: &Cluster) -> u64 {
     views.unwrap()["checkpoint"].as_u64().unwrap_or_default()
 }
 
-/// Compares item by item: all answers together are too long to read.
+/// Compares the answers item by item, since a failure that prints all of them is too long to read.
 fn check(answers: &[Value], expected: &[Value], when: &str) {
     for ((answer, expected), path) in answers.iter().zip(expected).zip(REQUESTS) {
         let items = |answer: &Value| answer["items"].as_array().unwrap().clone();
@@ -71,7 +71,7 @@ fn answers(cluster: &Cluster, more: &str) -> Vec<Value> {
     let answer = |path: &&str| {
         let join = if path.contains('?') { '&' } else { '?' };
         let mut last = None;
-        // A question about the past is answered once the log is read that far.
+        // A query about the past is answered once the log has been read that far.
         wait_until("the host has read its past", || {
             let answer = cluster.api(0).call("GET", &format!("{path}{join}{more}")).unwrap();
             let is_ready = answer.body["code"] != "still_folding";

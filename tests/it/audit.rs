@@ -31,7 +31,7 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
         let unblock = unblock_in(&file);
         let said = verify(&file, &[]).unwrap();
         assert_eq!(unblock["actor"]["name"], "Ada Lovelace");
-        // Midnight may have sealed it already.
+        // The automatic seal at midnight may have come first.
         let sealed: u64 = word_after(&said, "sealed up to entry ").parse().unwrap();
         assert_eq!(unblock["sealed"], unblock["seq"].as_u64().unwrap() <= sealed, "{said}");
         verify(&file.replace("Lovelace", "Byron"), &[]).unwrap_err();
@@ -68,7 +68,7 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
     assert!(run(&cluster, "audit retention 400d").contains("400 days"));
 }
 
-/// A record is rebuilt from its events, so no later version may write it in another way.
+/// A record is rebuilt from its events, so later versions must produce exactly the same record.
 #[test]
 fn stored_exports_of_every_format_verify() {
     for format in [1, 2] {

@@ -186,7 +186,7 @@ fn run_browser_tests(playwright: &mut Command) {
     let mut tests = playwright.spawn().unwrap();
     let mut failures = Vec::new();
     for line in BufReader::new(tests.stdout.take().unwrap()).lines().map_while(Result::ok) {
-        // Unlike `println!`, this is not captured: `make test` adds the last line to its total.
+        // Unlike `println!`, this is not captured, and `make test` adds the last line to its total.
         writeln!(io::stdout(), "{line}").unwrap();
         failures.extend(line.strip_prefix("failed: ").map(str::to_owned));
     }
@@ -212,7 +212,7 @@ impl Host {
         Self { program, configuration, log, process: KilledOnDrop(serve.spawn().unwrap()) }
     }
 
-    /// What `tests/console/cluster/hosts.ts` reads.
+    /// The description of the host that `tests/console/cluster/hosts.ts` reads.
     fn describe(&self) -> Value {
         let Self { program, configuration, log: _, process } = self;
         let console = config::load(configuration).unwrap().console.listen;

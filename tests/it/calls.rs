@@ -1,4 +1,4 @@
-//! Calls through a real Asterisk in a server. This is a share of `make test-calls`.
+//! Calls through a real Asterisk in a server. This runs a subset of `make test-calls`.
 
 #![cfg(test)]
 

@@ -1,4 +1,4 @@
-//! A failover in a pool of a real Ceph. This is a share of `make test-ceph`.
+//! A failover in a pool of a real Ceph. This runs a subset of `make test-ceph`.
 
 #![cfg(test)]
 

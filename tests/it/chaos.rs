@@ -24,7 +24,8 @@ use crate::kill::{Write, check_the_log_has, write};
 use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
 use crate::wire_cluster::{WireCluster, binary};
 
-/// Writes that must be acknowledged during a fault: the majority continues.
+/// The number of writes that must be acknowledged during a fault, to show that the majority
+/// continues.
 const DURING_FAULT: usize = 10;
 
 /// A fault and the host that it affects.
@@ -140,7 +141,7 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
     let back = "the configured address works again";
     wait_until("the hosts go on", || count(&cluster, detour) >= 2 && cluster.is_whole());
     cluster.kill(DemoNamespace::Host3);
-    // A restart empties its log.
+    // A restart empties the host's log output.
     cluster.restart(DemoNamespace::Host3);
     wait_until("a restart remembers the way", || count(&cluster, detour) >= 2 && cluster.is_whole());
     for place in DemoNamespace::HOSTS {

@@ -21,7 +21,7 @@ use crate::wire_cluster::binary;
 const CAPTURE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../sensors/corpus/brute-403-just-above/capture.pcap");
 const USER_AGENT: &[u8] = b"Cisco UCM 12.0.1";
-/// A unique text of the same length.
+/// A unique text of the same length as [`USER_AGENT`].
 const CANARY: &[u8] = b"Canary-7f3a91c2!";
 /// Attack data is kept for at least three minutes (`KEPT_AT_LEAST`). Erasing takes seconds after
 /// that on an idle machine.
@@ -52,8 +52,8 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
         let verified = cluster.log_command(0, &["verify", "--format", "jsonl"]);
         json_of(&verified)["witnessed"].as_u64().unwrap_or_default() >= 3
     });
-    // The attacker's block is in force, and its event is gone. So only a saved state leads to the
-    // present, and a host without one asks the others.
+    // The attacker's block is in force, but its event is gone. So the current state can only be
+    // reached from a saved state, and a host without one fetches it from the others.
     assert!(cluster.term(2).success());
     let dumped = cluster.log_command(2, &["dump"]);
     let dumped = String::from_utf8_lossy(&dumped.stdout);
@@ -107,7 +107,7 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     let log = cluster.log(2);
     assert_eq!(log.matches("the chapter was damaged and is whole again").count(), 2);
     assert!(log.contains("repaired the log"));
-    // Without the other hosts it reports the damage and changes nothing.
+    // Without the other hosts, the host reports the damage and changes nothing.
     check_all(&mut cluster);
     flip_byte(&control, 20);
     let damaged = fs::read(&control).unwrap();
@@ -162,7 +162,7 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
     check_all(&mut cluster);
 }
 
-/// What is wrong with a host's checkpoints. Its saved states rot with them.
+/// What is wrong with a host's checkpoints. Its saved states are damaged along with them.
 #[derive(Clone, Copy)]
 enum Damage {
     Gone,
@@ -337,7 +337,7 @@ fn block(cluster: &Cluster) {
 fn files_containing(directory: &Path, wanted: &[u8]) -> Vec<PathBuf> {
     let wanted = std::str::from_utf8(wanted).unwrap();
     let found = Command::new("/usr/bin/grep").args(["-rlaF", wanted]).arg(directory).output().unwrap();
-    // 2: a file was deleted during the search.
+    // The exit code 2 means that a file was deleted during the search.
     assert!(matches!(found.status.code(), Some(0..=2)), "{found:?}");
     let mut files: Vec<PathBuf> =
         String::from_utf8(found.stdout).unwrap().lines().map(PathBuf::from).collect();

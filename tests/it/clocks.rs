@@ -17,7 +17,7 @@ use crate::cluster::membership::issue_token;
 use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run, wait_until};
 
-/// The path on Debian of the variant for programs with threads.
+/// Debian's path of the libfaketime variant for programs with threads.
 pub(crate) const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 /// Offsets of one host's clock, in this order; first the leader's, then a follower's.
 const STEPS: [&str; 4] = ["-1h", "+1d", "-25h", "+0"];
@@ -121,7 +121,8 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
             cluster.kill9(host);
         }
     };
-    // Ten days late. The third host stays off, so the majority needs one that cannot sign.
+    // The renewal is ten days late. The third host stays off, so the majority needs a host that
+    // cannot sign.
     let key = &cluster.data(1).with_file_name("ca.key");
     let kept = fs::read(key).unwrap();
     fs::remove_file(key).unwrap();

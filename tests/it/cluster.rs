@@ -45,7 +45,7 @@ pub(crate) use self::api_client::{ApiClient, Request};
 use crate::support::{Scratch, print_last_lines, wait_until};
 use crate::wire_cluster::binary;
 
-/// Host processes, killed when dropped, and their data, deleted then.
+/// The host processes and their data. Dropping this kills the processes and deletes the data.
 pub(crate) struct Cluster {
     hosts: Vec<Host>,
     _folder: Scratch,
@@ -144,7 +144,8 @@ impl Cluster {
     }
 
     /// Waits for a leader that a majority confirms, and until this host has applied what is
-    /// committed. [`Self::leader`] knows none during an election, and may name a dead one.
+    /// committed. In contrast, [`Self::leader`] returns none during an election, and may name a
+    /// dead leader.
     pub(crate) fn wait_for_leader(&self, host: usize) -> usize {
         let mut leader = None;
         wait_until("a majority confirms a leader", || {
@@ -289,7 +290,7 @@ impl Cluster {
         Command::new(binary()).arg("log").args(words).arg("--data").arg(self.data(host)).output().unwrap()
     }
 
-    /// What a command prints on both outputs, whether it succeeds or not.
+    /// A command's standard output and standard error, whether it succeeds or not.
     pub(crate) fn says(&self, host: usize, words: &[&str]) -> String {
         let Output { stdout, stderr, .. } = self.palisade(host, words);
         String::from_utf8([stdout, stderr].concat()).unwrap()
@@ -377,7 +378,7 @@ pub(crate) fn free_address() -> SocketAddr {
     }
 }
 
-/// Reserves ports until this process ends, since a killed host must find its own free again. The
+/// Reserves ports until this process ends, since a killed host must find its ports free again. The
 /// lock is an abstract socket: like a port, it belongs to the network namespace and to no user.
 fn reserve_ports() -> Range<u16> {
     /// Below the kernel's range for outgoing connections and for port 0, which begins at 32768.

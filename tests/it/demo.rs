@@ -79,7 +79,7 @@ fn without_privileges_the_demo_only_watches() {
         "{blocks}"
     );
 
-    // The demo outlives a host, and a long denylist does not make its lines long.
+    // The demo survives the death of a host, and a long denylist does not make its lines long.
     demo.kill_host(1);
     demo.wait_for_line("host1 ended");
     let configuration = demo.folder().join("cluster/host2/palisade.toml");
@@ -135,7 +135,7 @@ fn after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out() 
     wait_for(3, "the first copy", || demo.lines().iter().any(|line| line.contains("would fail over")));
     demo.wait_for_line("city-bank-pbx is running on host3, all 20 phones are registered");
     demo.wait_for_blocked("10.77.0.66", 3);
-    // The demo lets no host die at a moment when the cluster is not ready for it.
+    // The demo does not kill a host while the cluster is not ready for that.
     demo.wait_for("Enter kills a host", |demo| {
         writeln!(demo.process.stdin.as_ref().unwrap()).unwrap();
         demo.lines().iter().any(|line| line.contains("host3 is dead"))

@@ -63,8 +63,8 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     }
 }
 
-/// Passwords of one wave of guesses. The sensor must reach a verdict within them; how many get
-/// through until the kernel drops depends on the machine.
+/// The number of passwords in one wave of guesses. The sensor must reach a verdict within one wave;
+/// how many guesses get through before the kernel drops them depends on the machine.
 const WAVE: usize = 100;
 
 #[test]

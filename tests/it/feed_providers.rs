@@ -1,5 +1,5 @@
-//! Feeds are fetched as their providers ask: with a key, page by page, and not while they say to
-//! wait.
+//! Feeds are fetched as their providers require: with a key, page by page, and not while the
+//! provider asks for a pause.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "a test's server listens and has a thread")]

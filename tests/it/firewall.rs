@@ -37,8 +37,8 @@ use world::{WIRE, World, drops, elements, isolated, isolated_with, nft, on_devic
 const NOW: Timestamp = Timestamp::from_seconds(1_767_000_000);
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// A clock that starts at [`NOW`] and runs as the kernel's does. By a clock that stands still, the
-/// timeouts that a firewall reads back are wrong after two seconds.
+/// A clock that starts at [`NOW`] and runs as the kernel's does. With a frozen clock, the timeouts
+/// that a firewall reads back would be wrong after two seconds.
 fn now() -> Timestamp {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
     NOW.after(START.elapsed())
@@ -644,7 +644,7 @@ impl Prng {
         u32::try_from(self.0 % u64::from(end)).unwrap()
     }
 
-    /// One of few overlapping networks in 10.0.0.0/20, from /22 to single addresses.
+    /// One of a few overlapping networks in 10.0.0.0/20, from /22 to single addresses.
     fn net(&mut self) -> IpNet {
         let prefix = [22, 23, 24, 25, 31, 32][self.below(6) as usize];
         let address = Ipv4Addr::from_bits(0x0a00_0000 + self.below(32) * 128 + self.below(4));

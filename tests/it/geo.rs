@@ -16,7 +16,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::support::{Scratch, wait_until};
 
-/// Build times of the databases are in days after the first.
+/// One day in seconds. The databases' build times are given in days after the first.
 const DAY: u64 = 24 * 3_600;
 /// An attacker in the capture, and the first byte of its address.
 const ATTACKER: (&str, u8) = ("10.20.0.68", 10);

@@ -98,7 +98,7 @@ pub(crate) struct Write {
     address: String,
     pub(crate) index: u64,
     block: String,
-    /// Requests until it was acknowledged.
+    /// The number of requests that it took until the write was acknowledged.
     pub(crate) requests: usize,
 }
 
@@ -197,8 +197,8 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
         assert!(promised.iter().all(|address| listed.contains(*address)), "host {host} forgot a block");
         assert_eq!(listed.len(), promised.len(), "host {host} lists blocks that were not acknowledged");
     }
-    // While hosts stop one by one, another may become leader and append an empty entry: compare up
-    // to this one.
+    // While hosts stop one by one, another may become leader and append an empty entry. So logs are
+    // compared only up to this index.
     let upto = usize::try_from(state.applied).unwrap();
     let dumps = (0..cluster.len()).map(|host| stop_and_dump(cluster, host, upto));
     let dumps: Vec<Vec<Value>> = dumps.collect();

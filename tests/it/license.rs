@@ -1,4 +1,5 @@
-//! The licence from its issuer, through a web server, into a cluster that goes on blocking.
+//! A licence travels from its issuer through a web server into a cluster, which keeps blocking
+//! throughout.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
@@ -45,7 +46,7 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     fixture.update(&[], 1, "nothing was changed: the licence server does not answer");
     assert!(fixture.run(&["license", "show"]).1.contains("host limit   4 (2 in use)"));
 
-    // Without a server, and as Windows saves it.
+    // The licence comes from a file instead of a server, in the form in which Windows saves it.
     let saved = fixture.folder.path().join("saved.txt");
     fs::write(&saved, format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n"))).unwrap();
     fixture.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");

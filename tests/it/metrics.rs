@@ -72,8 +72,8 @@ pub(crate) fn of_host(cluster: &WireCluster, name: &str) -> f64 {
     sum(&of_first_host(cluster), name)
 }
 
-/// The metrics of the first host, which `promtool` has accepted, and among which are all that the
-/// rules for Prometheus use.
+/// The metrics of the first host. Checks that `promtool` accepts them, and that they include all
+/// that the Prometheus rules use.
 pub(crate) fn checked(cluster: &WireCluster) -> String {
     let text = of_first_host(cluster);
     check(&text);

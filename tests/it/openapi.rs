@@ -14,7 +14,7 @@ use serde_json::json;
 use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run};
 
-/// The virtual environment into which `make test` installs it.
+/// Schemathesis, in the virtual environment into which `make test` installs it.
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/schemathesis/bin/schemathesis");
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/golden/openapi.json");
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis.toml");
@@ -55,7 +55,8 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
     let mut command = Command::new(program);
     command.args(["--config-file", configuration, "run", DOCUMENT, "--url", &client.url()]);
     command.args(["--checks", CHECKS, "--seed", "1"]);
-    // A quick machine tries so many random paths that those with a slash count as too many.
+    // A fast machine tries so many random paths that too many are filtered out for containing a
+    // slash.
     command.args(["--suppress-health-check", "filter_too_much"]);
     add_options(&cluster, &mut command);
     let output = command.current_dir(folder.path()).output().unwrap();

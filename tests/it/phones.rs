@@ -1,4 +1,5 @@
-//! Phones, calls and trunks beside the counts of a real Asterisk. `make calls` makes 1,000 calls.
+//! Compares phones, calls and trunks with the counts of a real Asterisk. `make calls` makes 1,000
+//! calls.
 
 #![cfg(test)]
 

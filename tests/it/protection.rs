@@ -62,7 +62,7 @@ fn a_country_block_that_affects_the_operator_needs_confirmation() {
     let said = run(&["geo", "update", "--confirm", "--file", file.to_str().unwrap()]);
     assert!(said.contains("all hosts switch to the database"), "{said}");
     let refusal = "would lock out your own address 127.0.0.1 (DE)";
-    // Until then, an installed database may give other countries.
+    // Until the new database is in use, an installed one may give other countries.
     let digest = digest_of(&file);
     wait_until("every host uses the database", || {
         cluster.status(DemoNamespace::Host1).to_string().matches(&digest).count() == 3
@@ -145,7 +145,7 @@ fn panic_open_stops_all_drops_of_a_host_and_is_logged() {
     wait_until("the host has its table back", || holds() == [true; 3]);
 }
 
-/// A socket in another place's namespace.
+/// A socket in the given namespace.
 fn socket_in(cluster: &WireCluster, place: DemoNamespace, port: u16) -> UdpSocket {
     let bind = move || UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)).unwrap();
     let socket = thread_in(&cluster.network, place, bind).join().unwrap();
@@ -153,7 +153,7 @@ fn socket_in(cluster: &WireCluster, place: DemoNamespace, port: u16) -> UdpSocke
     socket
 }
 
-/// A tool of attackers sends to the SIP port of a host.
+/// Sends an attack tool's request to the SIP port of a host.
 fn scan(sender: &UdpSocket, place: DemoNamespace) {
     let victim = place.ipv4().unwrap();
     let from = "f: <sip:1@x>;tag=1\r\nt: <sip:1@x>\r\ni: a@x\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\n";
@@ -221,7 +221,7 @@ fn an_attacker_gets_through_on_an_excluded_host_only() {
             && host["excluded"]["note"] == "another firewall"
             && reason.contains("excluded this host from protection (another firewall)")
     };
-    // Another host may still show what it heard before the restart.
+    // Another host may still show the status that it received before the restart.
     wait_until("the host is excluded after a restart", || {
         is_excluded(DemoNamespace::Host2) && is_excluded(DemoNamespace::Host3)
     });

@@ -1,5 +1,5 @@
-//! Protection of a real Asterisk and a real Kamailio, by the programs in `tests/protection`. These
-//! are small shares of the searches; `make test-hosting` runs thousands of cases.
+//! Protection of a real Asterisk and a real Kamailio, tested by the programs in `tests/protection`.
+//! These are small subsets of the searches; `make test-hosting` runs thousands of cases.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
@@ -11,7 +11,7 @@ use crate::wire_cluster::binary;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protection");
 
-/// Runs these command lines side by side.
+/// Runs these command lines concurrently.
 pub(crate) fn run(lines: &[&str]) {
     let start = |line: &&str| {
         let mut python = Command::new("python3");

@@ -181,7 +181,7 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     });
 }
 
-/// Gives the wire an address, and puts that on the denylist.
+/// Adds an address to the wire, and puts it on the denylist.
 fn deny_new_address(cluster: &WireCluster, source: &str) {
     let mut ip = Command::new("ip");
     ip.args(["-n", &cluster.network.name(DemoNamespace::Wire), "address", "add"]);

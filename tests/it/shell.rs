@@ -13,8 +13,8 @@ use crate::cluster::{Cluster, free_address};
 use crate::support::{Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
 
-/// Commands in an order that works, each with a place in its JSON that must have a value. An empty
-/// place stands for an empty list.
+/// Commands in an order that works, each with a path in its JSON that must have a value. An empty
+/// path means that the output is an empty list.
 const CHANGES: &[(&str, &str)] = &[
     ("block 198.51.100.7 198.51.100.8 198.51.100.9 --for 1h", "/block_ids/2"),
     ("unblock 198.51.100.8 198.51.100.9", "/addresses/1/decision"),

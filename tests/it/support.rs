@@ -21,7 +21,7 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(180);
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
 /// The longest pause of a wait for the clock, and after a poll that has started programs.
 const LONG_PAUSE: Duration = Duration::from_secs(1);
-/// A pause lasts this many times the processor time of the programs that the poll has started.
+/// A pause is this many times as long as the CPU time of the programs that the poll has started.
 const PAUSE_PER_COST: u32 = 15;
 /// The unit of the times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
@@ -48,7 +48,7 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
         let _over = pause.recv_timeout((waited / 15).clamp(PAUSES.0, longest).max(earned));
     }
     if deadline / 4 < waited {
-        // Unlike `eprintln!`, this shows although the test passes.
+        // Unlike `eprintln!`, this is shown even if the test passes.
         writeln!(io::stderr(), "slow wait: {waited:.0?} of {deadline:?}: {what}").unwrap();
     }
 }

@@ -25,7 +25,7 @@ use crate::cluster::{Cluster, Request};
 use crate::kill::{Write, check_writes};
 use crate::support::{not_run, wait_until};
 
-/// Default number of points, spread evenly.
+/// The default number of failure points, spread evenly.
 const FEW: usize = 8;
 /// Hosts tested in parallel: each spends most of the time waiting for its election.
 const PARALLEL: usize = 4;
@@ -52,7 +52,7 @@ struct FaultPoint {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Log {
-    /// The host has the log of earlier points.
+    /// The host keeps the log from earlier failure points.
     Kept,
     /// The host creates its log when the call fails.
     Fresh,

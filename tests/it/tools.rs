@@ -64,8 +64,8 @@ impl Kamailio {
         found
     }
 
-    /// Starts Kamailio on port 5060 of both addresses of the place, over UDP and TCP. Waits until
-    /// it responds to OPTIONS over UDP on each; it accepts TCP connections before that.
+    /// Starts Kamailio on port 5060 of both addresses of the namespace, over UDP and TCP. Waits
+    /// until it responds to OPTIONS over UDP on each; it accepts TCP connections before that.
     pub(crate) fn start(network: &Namespaces, place: DemoNamespace, policy: Policy) -> Self {
         let run = Scratch::new("kamailio");
         let log = File::create(run.path().join("log")).unwrap();
@@ -111,7 +111,7 @@ impl Drop for Kamailio {
     }
 }
 
-/// Whether a server in the place responds to OPTIONS from its own address.
+/// Whether a server in the namespace responds to OPTIONS from its own address.
 fn answers(network: &Namespaces, place: DemoNamespace, server: SocketAddr) -> bool {
     let attack = AttackOptions {
         source: SocketAddr::new(server.ip(), 0),

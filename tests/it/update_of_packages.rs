@@ -1,4 +1,5 @@
-//! The command of `server update --packages`, with the real apt and dpkg on a root in a folder.
+//! The command of `server update --packages`, with the real apt and dpkg on a root file system in a
+//! folder.
 
 #![cfg(test)]
 #![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]

@@ -19,7 +19,7 @@ use crate::cluster::free_address;
 use crate::support::{KilledOnDrop, Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
 
-/// An address that no archive knows.
+/// An address that appears in no archive.
 const NEW_ATTACKER: &str = "203.0.113.249";
 
 /// Unpacks a host of an earlier version and gives it free addresses.
@@ -130,7 +130,7 @@ fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() 
     assert_eq!(tasks(&model)[1..], before);
 }
 
-/// As commit ab02513d has written them, the newest first.
+/// The tasks as commit ab02513d wrote them, newest first.
 const FORMAT_6_TASKS: [&str; 4] = [
     "backup in epoch 1: snapshot send",
     "clone in epoch 1: snapshot make_volume",
@@ -270,7 +270,7 @@ fn opens_completely(archive: &str, more: &[&str]) {
     assert!(palisade(&["blocks"]).contains(NEW_ATTACKER), "the host takes no new command");
     drop(host);
     let dump = String::from_utf8_lossy(&log_of("dump").stdout).into_owned();
-    // The leader goes straight to its own level if it has heard its own report by then.
+    // The leader goes straight to its own level if it has received its own report by then.
     let raised = [OLDEST_LEVEL, LEVEL].iter().find_map(|level| dump.find(&format!("level={level}")));
     let blocked = dump.find(NEW_ATTACKER);
     assert!(raised.is_some() && raised < blocked, "the level is not raised before the command of {archive}");

@@ -155,7 +155,8 @@ pub(crate) fn start_sinks(network: &Namespaces, stop: &Stop) -> [JoinHandle<Arri
     })
 }
 
-/// Waits until the first host has a second number: then the first was sent to all hosts.
+/// Waits until the first host has received a second probe. By then the first probe was sent to all
+/// hosts.
 pub(crate) fn wait_for_probes(registrar: &Registrar) {
     wait_until("probes arrive", || {
         registrar.stop.ask_for_report();

@@ -70,7 +70,8 @@ impl WireCluster {
         cluster
     }
 
-    /// Starts another cluster of one host at a place that has none, and waits until it leads.
+    /// Starts another cluster of one host in a namespace that has no host, and waits until it
+    /// leads.
     pub(crate) fn add_other_cluster(&mut self, place: DemoNamespace, name: &str, sections: &str) {
         let hosts = vec![NewHost { name: name.to_owned(), ..new_host(place) }];
         let cluster = NewCluster { id: ClusterId::new([8; 16]), hosts };
@@ -82,7 +83,7 @@ impl WireCluster {
         wait_until("the other cluster has a leader", || !self.status(place)["leader"].is_null());
     }
 
-    /// The places that have a host, of any cluster.
+    /// The namespaces that have a host, of any cluster.
     pub(crate) fn places(&self) -> Vec<DemoNamespace> {
         self.hosts.iter().map(|host| host.place).collect()
     }

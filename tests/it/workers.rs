@@ -53,7 +53,7 @@ fn children(parent: u32) -> BTreeMap<String, u32> {
     ids.filter_map(child).collect()
 }
 
-/// The processes of a host as the kernel lists them, without the one that ends flows for a while.
+/// The processes of a host as the kernel lists them, without the short-lived one that ends flows.
 fn processes(cluster: &WireCluster) -> BTreeMap<String, u32> {
     let host = cluster.process_id(HOST);
     let launcher = children(host)["launcher"];
@@ -174,11 +174,11 @@ fn check_when_confined(role: &str, id: u32, capabilities: u64, filters: u32) {
     check_threads(role, id, capabilities, filters);
 }
 
-/// Checks the processes that always run, and compares the doctor's words.
+/// Checks the processes that always run, and compares the result with the output of `doctor`.
 fn check_rights(cluster: &WireCluster, processes: &BTreeMap<String, u32>) {
     let firewall = NET_ADMIN | BPF_AND_PERFMON;
     let launcher = firewall | NET_RAW | SYS_NICE | SYS_PTRACE_AND_DAC_READ_SEARCH;
-    // Each with its capabilities, and its filters: a worker has its launcher's, too.
+    // Each process with its capabilities and its filters. A worker also has its launcher's filters.
     let expected = [
         ("firewall=palisade", firewall, 2),
         ("host", 0, 1),
@@ -269,7 +269,8 @@ fn short_lived_workers_keep_only_their_rights() {
     }
 }
 
-/// The sensor keeps its counts over the panics: five guesses before them and five after make ten.
+/// Checks that the sensor keeps its counts across the panics: five guesses before them and five
+/// after make ten.
 fn check_planted_panic(cluster: &WireCluster, attacker: IpAddr) {
     guess_from(cluster, attacker, 0..5);
     let port = thread_in(&cluster.network, HOST, || UdpSocket::bind("0.0.0.0:5060").unwrap()).join().unwrap();

@@ -49,7 +49,7 @@ impl Numbers {
                 u8::try_from(self.below(200)).unwrap(),
             ]),
         };
-        // More victims than a byte can number, and a few that have most attacks.
+        // There are more than 256 victims, and a few of them get most attacks.
         let [third, last] = match self.below(3) {
             0 => (36 * 256 + u16::try_from(self.below(1_500)).unwrap()).to_be_bytes(),
             _ => [35, u8::try_from(self.below(9)).unwrap()],
@@ -95,8 +95,8 @@ fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
     Recorded { observed_at, salt: Salt::default(), event }
 }
 
-/// Entries of one to three attacks; one of them erases the attack data of older entries. At times
-/// one attack is repeated for so long that whole segments have one value in a column.
+/// Builds entries of one to three attacks. One entry erases the attack data of older entries.
+/// Sometimes one attack is repeated for so long that whole segments have one value in a column.
 fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fixture {
     let mut numbers = Numbers(seed);
     let mut fixture = Fixture {
@@ -137,7 +137,7 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
     fixture
 }
 
-/// Four of the victims belong to a bank, except for the second of them.
+/// Four of the victims have names. All but the second of them belong to a bank.
 fn names() -> KnownNames {
     let mut views = ReadModels::default();
     for (index, network, customer) in [(1, "10.1.35.4/30", "Bank"), (2, "10.1.35.5/32", "")] {

@@ -133,7 +133,7 @@ impl Cluster {
         self.ask(command).unwrap()
     }
 
-    /// Checks that a command is refused with a code and a text that has these words.
+    /// Checks that a command is refused with this code, and with a text that contains `words`.
     #[track_caller]
     fn refuse(&mut self, command: ComputeCommand, code: &str, words: &str) {
         let rejection = self.ask(command.clone()).expect_err(&format!("{command:?}"));
@@ -196,13 +196,13 @@ impl Cluster {
         }
     }
 
-    /// Lets the leader start all that is due, and returns the open tasks, the oldest first.
+    /// Makes the leader start all work that is due, and returns the open tasks, oldest first.
     fn start_due(&mut self) -> Vec<Task> {
         while !self.due().is_empty() {}
         self.state().open_tasks().cloned().collect()
     }
 
-    /// Lets a host remove all that tasks have left on it.
+    /// Makes a host remove all leftovers of tasks.
     fn clean(&mut self, host: HostId) {
         let next = |state: &Compute| {
             state.leftovers().map(|(left, _)| left).find(|left| left.place.host == host).cloned()
@@ -264,7 +264,7 @@ impl Cluster {
         self.task().server().unwrap()
     }
 
-    /// Runs a schedule now, to its end.
+    /// Runs a schedule now, until it has finished.
     fn run(&mut self, name: &str) {
         self.grant(ComputeCommand::Run(name.to_owned()));
         self.finish_runs();
@@ -287,7 +287,7 @@ impl Cluster {
         self.report(place.host, Report::Condition { server, generation, condition })
     }
 
-    /// Lets a host be silent for longer than any task waits.
+    /// Keeps a host silent for longer than any task waits.
     fn lose(&mut self, host: HostId) {
         self.order(CommandBody::MarkHostInactive { host, last_heard: self.world.now });
         self.world.pass(31);
@@ -445,7 +445,7 @@ fn sealed() -> Sealed {
     Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 8] }
 }
 
-/// A copy from outside, whose server and point are known by one byte each.
+/// A recovery point from outside the cluster. Its server and its own id are given as one byte each.
 fn found(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
     let taken_at = Timestamp::from_seconds(point.into());
     let server = ServerId::new([server; 16]);

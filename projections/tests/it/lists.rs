@@ -91,7 +91,8 @@ fn other_files_are_refused_with_their_kind() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
-    /// The fuzzer's check on samples with pieces of other samples and random bytes in them.
+    /// Runs the fuzzer's check on samples that are mixed with pieces of other samples and with
+    /// random bytes.
     #[test]
     fn damaged_files_are_read_or_refused(
         base in any::<Index>(),

@@ -64,7 +64,8 @@ impl World {
         self.guess(source, system, Scope::AroundPhones)
     }
 
-    /// What is dropped at systems, as the changes of the plan and the whole plan have it.
+    /// What is dropped at telephone systems, according to both the incremental changes and the
+    /// whole plan.
     fn dropped(&self) -> Vec<String> {
         assert_eq!(self.plan.at_systems, desired(&self.model, THIS, self.now).at_systems);
         let blocks = self.plan.at_systems.values().flatten();

@@ -255,7 +255,8 @@ fn check_plans(world: &World) {
 fn check_pages(world: &World) {
     let view = &world.views.denylist;
     let applied = world.views.applied();
-    // The log's time may be ahead of the clock, and what has ended by it is not in order any more.
+    // The log's time may be ahead of the clock, and rows that have ended by the log's time are no
+    // longer in order.
     let now = world.now.max(world.views.last_accepted_at());
     let page = Page { skip: 1, take: 3 };
     let order = SortOrder::Descending;
@@ -277,7 +278,8 @@ fn check_pages(world: &World) {
     }
 }
 
-/// Right after an entry, the plan that is kept by changes alone blocks the same addresses.
+/// Checks that, right after an entry, the incrementally updated plan blocks the same addresses as
+/// the whole plan.
 fn check_incremental(world: &World) {
     let now = world.model.last_accepted_at();
     let whole = desired(&world.model, THIS, now);
@@ -322,7 +324,7 @@ fn check_facts(world: &World) {
     }
 }
 
-/// The log as a host sees it that fetched it after the erasure.
+/// The log as seen by a host that fetched it after the erasure.
 fn without_attacks(log: &[(LogIndex, Envelope)], last: LogIndex) -> Vec<(LogIndex, Envelope)> {
     let erased = |(index, envelope): &(LogIndex, Envelope)| {
         let mut envelope = envelope.clone();

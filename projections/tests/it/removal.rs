@@ -126,7 +126,8 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
     }
 }
 
-/// The leader records expired rules; kernels learn of expired denials and allowances that way.
+/// Makes the leader record expired rules. That is how kernels learn of expired denials and
+/// allowances.
 fn expire(world: &mut World) -> Timestamp {
     let now = |world: &World| world.now.max(world.model.last_accepted_at());
     while world.model.next_expiry().is_some_and(|end| end <= now(world)) {
@@ -135,7 +136,7 @@ fn expire(world: &mut World) -> Timestamp {
     now(world)
 }
 
-/// The kernel ends blocks by itself.
+/// The plan without its expired blocks, which the kernel ends by itself.
 fn live(plan: &FirewallPlan, now: Timestamp) -> FirewallPlan {
     let mut plan = plan.clone();
     plan.blocked.retain(|_, until| now < *until);

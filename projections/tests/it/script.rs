@@ -428,7 +428,7 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         .collect()
 }
 
-/// Entries that the plan kept by changes alone still lacks.
+/// Entries that the incrementally updated plan still lacks.
 fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
     let FirewallChange {
         addresses,

@@ -22,7 +22,7 @@ pub(crate) const THIS: HostId = HostId::new(1);
 pub(crate) struct World {
     pub(crate) model: Model,
     pub(crate) views: ReadModels,
-    /// Kept up to date with the changes of each entry alone.
+    /// Updated only incrementally, with the changes of each entry.
     pub(crate) plan: FirewallPlan,
     pub(crate) now: Timestamp,
     pub(crate) log: Vec<(LogIndex, Envelope)>,
@@ -47,13 +47,13 @@ impl World {
         self.now = self.now.after(Duration::from_secs(seconds));
     }
 
-    /// A command of an administrator or of the leader.
+    /// Submits a command of an administrator or of the leader.
     pub(crate) fn submit(&mut self, body: CommandBody) -> Result<Vec<Event>, Rejection> {
         let command = self.command(1, 0, body);
         self.carry_out(command)
     }
 
-    /// A host's observation, in order of its numbers.
+    /// Submits a host's observation under its next sequence number.
     pub(crate) fn observe(&mut self, host: u64, body: CommandBody) -> Vec<Event> {
         let known = self.model.acknowledged(HostId::new(host), Incarnation::new(1)).get();
         let command = self.command(host, known + 1, body);
@@ -109,7 +109,8 @@ impl World {
         self.commands.push(command);
     }
 
-    /// The decoded entry must equal the decided one; otherwise the decision could not be written.
+    /// Appends an entry. The decoded entry must equal the decided one; otherwise the decision could
+    /// not be written.
     fn append(&mut self, command: &Command, events: Vec<Event>) {
         let envelope = command.envelope(events, &self.model, self.now, &mut || Salt::new([7; 16]));
         let bytes = envelope.encode().expect("every decision can be written down");

@@ -91,7 +91,7 @@ fn accept(listener: &TcpListener, tls: &Arc<ServerConfig>) -> StreamOwned<Server
     StreamOwned::new(ServerConnection::new(Arc::clone(tls)).unwrap(), socket)
 }
 
-/// The records of a connection.
+/// Reads the records of one connection.
 fn batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
     let text = io::read_to_string(stream)?;
     let mut rest = text.as_str();

@@ -32,7 +32,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
     assert!(String::from_utf8_lossy(&early.stdout).contains("one authority"), "{early:?}");
 
-    // One host is down while the others change to the new authority.
+    // One host is down while the others change to the new CA.
     cluster.wait_for_own_key(off);
     cluster.kill9(off);
     let old = fs::read(cluster.folder(off).join("host.pem")).unwrap();
@@ -42,7 +42,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     assert_eq!(again.status.code(), Some(3), "{again:?}");
     let second = second_authority(&cluster, one);
     wait_until("two hosts have certificates of the new authority", || {
-        // The leader decides with its own view, which lags a moment behind that of each host.
+        // The leader decides by its own view, which lags a moment behind that of each host.
         [leader, one].iter().all(|host| authority_of(&cluster, leader, *host) == second)
     });
     let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
@@ -51,7 +51,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     assert!(said.contains(&format!("host{}", off + 1)), "the lagging host is named: {said}");
     assert!(!said.contains(&format!("host{}", one + 1)), "no other host is named: {said}");
 
-    // The host returns, trusts the others through the old authority, and gets a new certificate.
+    // The host returns, trusts the others through the old CA, and gets a new certificate.
     let before = cluster.folder(off).with_file_name("before");
     let copied =
         Command::new("/usr/bin/cp").arg("-r").arg(cluster.folder(off)).arg(&before).status().unwrap();
@@ -73,7 +73,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     });
     cluster.wait_until_whole();
 
-    // A host with a certificate of the old authority is refused.
+    // A host with a certificate of the old CA is refused.
     cluster.kill9(off);
     for file in ["host.pem", "host.key", "ca.pem"] {
         fs::copy(before.join(file), cluster.folder(off).join(file)).unwrap();
@@ -88,7 +88,7 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     wait_until("the others see it as inactive", || cluster.status_of(one, off)["status"] == "inactive");
     assert_eq!([count(leader), count(one)], connected, "no host accepted its connection");
 
-    // A new host joins under the new authority.
+    // A new host joins under the new CA.
     let token = issue_token(&cluster, one);
     let joined = cluster.join(&token, leader, "host4");
     assert!(joined.status.success(), "{joined:?}");
@@ -116,7 +116,7 @@ fn old_certificates_are_renewed_without_a_restart() {
     cluster.wait_until_whole();
 }
 
-/// The second authority that a host trusts.
+/// The second CA that a host trusts.
 fn second_authority(cluster: &Cluster, host: usize) -> String {
     let mut second = String::new();
     wait_until("two authorities are trusted", || {
@@ -127,7 +127,7 @@ fn second_authority(cluster: &Cluster, host: usize) -> String {
     second
 }
 
-/// The authority that signed a host's certificate, according to another host.
+/// The CA that signed a host's certificate, according to another host.
 fn authority_of(cluster: &Cluster, asked: usize, host: usize) -> String {
     cluster.status_of(asked, host)["authority"].as_str().unwrap_or_default().to_owned()
 }
@@ -137,7 +137,7 @@ fn certificate(cluster: &Cluster, host: usize) -> String {
     first_certificate(&fs::read_to_string(cluster.folder(host).join("host.pem")).unwrap())
 }
 
-/// The certificate that a host presents on its port for other hosts.
+/// The certificate that a host presents on its peer port.
 fn certificate_on_peer_port(cluster: &Cluster, host: usize) -> String {
     let address = cluster.hosts[host].config.cluster.listen.to_string();
     let mut ask = Command::new("/usr/bin/openssl");

@@ -8,7 +8,7 @@ use super::Cluster;
 use crate::support::wait_until;
 
 const MOST_BYTES: u64 = 64_000_000;
-/// Spare files that the log and the spool keep each.
+/// The number of spare files that the log and the spool each keep.
 const SPARES: usize = 2;
 
 #[test]

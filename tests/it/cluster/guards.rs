@@ -1,4 +1,4 @@
-//! What a credential opens, and who can read it.
+//! What a credential gives access to, and who can read it.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -123,7 +123,7 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     cluster.configure(0, |text| text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n");
     let checkpoints = cluster.data(0).join("projections.sled");
     let log = File::create(&cluster.hosts[0].log).unwrap();
-    // As an older version left it; the files in it are made again.
+    // The folder is as an older version left it. The files in it are recreated.
     fs::remove_dir_all(&checkpoints).unwrap();
     fs::create_dir_all(&checkpoints).unwrap();
     chmod(&checkpoints, 0o755);

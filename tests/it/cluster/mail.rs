@@ -1,5 +1,5 @@
-//! Mails reach a real SMTP server: each kind, over each encryption, and through the death of the
-//! host that sends them.
+//! Mails reach a real SMTP server: each kind, over each encryption, and even if the sending host
+//! dies.
 
 mod capture;
 mod oauth;
@@ -55,7 +55,7 @@ fn attacks_and_their_days_are_mailed() {
         &["Method: TFTP", "Action: TFTP requests from IP address 203.0.113.67 limited at 10/minute"],
     );
 
-    // The host is down for three days, and makes up their summaries.
+    // The host is down for three days, and then catches up on those days' summaries.
     cluster.term(0);
     cluster.configure(0, |text| text.replace(&playback, "devices = []"));
     let mut serve = cluster.serve(0);
@@ -104,7 +104,7 @@ fn a_customer_is_mailed_the_attacks_and_the_day_of_the_own_system() {
 
     cluster.term(0);
     cluster.configure(0, |text| text.replace(&playback, "devices = []"));
-    // A summary is about the day before, and is due at an hour that today may have passed.
+    // A summary covers the previous day, and is due at an hour that may already have passed today.
     let mut serve = cluster.serve(0);
     let tomorrow_night = 2 * 86_400 - 600 - now() % 86_400;
     let of_that_day = if day == now() / 86_400 { "203.0.113.66" } else { "" };
@@ -183,7 +183,7 @@ fn a_test_mail_shows_the_dialogue_and_what_to_change() {
     }
     assert_eq!(server.mails_to(NOC, "Test Mail").len(), 3);
 
-    // Only at the shell of a host may a server be chosen that the configuration does not allow.
+    // A server that the configuration does not allow can only be chosen from a host's shell.
     cluster.run(0, "user add ana@example.net --role administrator --no-mail");
     let token = cluster.run(0, "token create script --user ana@example.net");
     let script = super::people::Caller::with_token(0, &token);

@@ -94,7 +94,7 @@ impl Authenticator {
         bits.chunks_exact(8).map(|bits| bits.iter().fold(0, |byte, bit| byte << 1 | u8::from(*bit))).collect()
     }
 
-    /// The code so many steps from now (RFC 6238).
+    /// The TOTP code `ahead` time steps from now (RFC 6238).
     pub(super) fn code(&self, ahead: u64) -> String {
         let step = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() / 30 + ahead;
         let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, &self.seed());

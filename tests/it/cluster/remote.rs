@@ -102,7 +102,7 @@ struct Laptop {
 }
 
 impl Laptop {
-    /// Checks a command's exit code and a part of what it says; returns its standard output.
+    /// Checks a command's exit code and a part of its output. Returns its standard output.
     fn check(&self, line: &str, code: i32, said: &str) -> String {
         let Self { server, ca, token } = self;
         let variables = [("PALISADE_SERVER", server), ("PALISADE_CA", ca), ("PALISADE_TOKEN", token)];

@@ -50,7 +50,7 @@ fn no_byte_of_any_host_holds_a_secret() {
     }
 
     assert_eq!(files_with(&root, &secrets), "");
-    // The same search finds what is no secret, in each kind of file.
+    // As a control, the same search finds a value that is no secret, in each kind of file.
     let public = files_with(&root, &[ADA.into()]);
     for kind in ["/wal/", ".unpacked", "/dump2", "/csv", "/proof"] {
         assert!(public.contains(kind), "{kind}: {public}");

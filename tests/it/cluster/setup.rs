@@ -43,7 +43,7 @@ impl Machine {
         (output.status.code(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
     }
 
-    /// Starts the host that was set up, as one more of these, without TLS and firewall.
+    /// Starts the host that was set up as another host of `cluster`, without TLS and firewall.
     fn start_in(&self, cluster: &mut Cluster) {
         let configuration = self.path("etc/palisade.toml");
         let config = config::load(&configuration).unwrap();

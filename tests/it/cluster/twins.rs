@@ -1,4 +1,4 @@
-//! Two machines with one identity: the copy is refused, both say so, and no write is lost.
+//! Two machines with one identity: the copy is refused, both report that, and no write is lost.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Users at several hosts: what one host decides holds at all of them.
+//! Users at several hosts: what one host decides applies on all of them.
 
 use std::thread;
 

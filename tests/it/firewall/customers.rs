@@ -92,7 +92,8 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
     });
 }
 
-/// With `PALISADE_RULE_SETS`, it writes the rule sets that `make bench` compares into that folder.
+/// With `PALISADE_RULE_SETS`, this test writes the rule sets that `make bench` compares into that
+/// folder.
 #[test]
 fn a_thousand_customers_are_loaded_and_then_left_alone() {
     const TEST: &str = "firewall::customers::a_thousand_customers_are_loaded_and_then_left_alone";

@@ -176,7 +176,7 @@ fn a_routed_guest_is_protected() {
     });
 }
 
-/// Puts the guest on a bridge without a way out, to which the host routes.
+/// Puts the guest on a bridge without an uplink, to which the host routes.
 fn route_to_inner_bridge(world: &mut World, test: &str) {
     create_bridge(world, test, &["vps0"]);
     for key in ["ipv4/ip_forward", "ipv6/conf/all/forwarding"] {

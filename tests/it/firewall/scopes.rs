@@ -1,5 +1,5 @@
-//! Blocks of less than an address or more: single ports, signalling ports, countries; and rate
-//! limits.
+//! Blocks that are narrower or wider than one address: single ports, signalling ports and
+//! countries. Also rate limits.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -285,7 +285,7 @@ fn country_blocks_are_restored_after_a_foreign_flush() {
     });
 }
 
-/// As many ranges as all but the largest countries have, then a half of them replaced.
+/// Loads enough ranges for all but the largest countries, and then replaces half of them.
 #[test]
 fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
     const TEST: &str = "firewall::scopes::fifty_thousand_country_ranges_are_loaded_and_replaced";

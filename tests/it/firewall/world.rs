@@ -56,7 +56,7 @@ pub(crate) fn isolated(test: &str, body: fn(&mut World)) {
     isolated_with(test, &[], body);
 }
 
-/// Like `isolated`, with a program in front that restricts the inner run.
+/// Runs a test as `isolated` does, under a wrapper program that restricts the inner run.
 pub(crate) fn isolated_with(test: &str, wrapper: &[&str], body: fn(&mut World)) {
     match env::var(ROLE).as_deref() {
         Ok("inner") => {
@@ -284,7 +284,7 @@ impl Peer {
         self.read_until("done")
     }
 
-    /// The peer's lines before this one.
+    /// The lines that the peer prints before the line `last`.
     fn read_until(&mut self, last: &str) -> Vec<String> {
         let mut lines = Vec::new();
         loop {

@@ -26,10 +26,10 @@ use crate::{metrics, webhook};
 const OPERATOR: (DemoNamespace, &str) = (Attacker, "10.77.0.66");
 const ALLOW_OPERATOR: &str = "allow = [\"10.77.0.66\"]\n";
 const RECIPIENT: &str = "noc@example.net";
-/// How many deadlines an alert may take.
+/// How long an alert may take, as a multiple of the usual deadline of a wait.
 const DEADLINES: u32 = 3;
 
-/// An alert's kind, and the name of its subject. An empty name stands for any.
+/// An alert's kind, and the name of its subject. An empty name matches any subject.
 type Expected<'a> = (&'a str, &'a str);
 
 /// A cluster with an operator who gets its mails and webhook messages.
@@ -49,7 +49,7 @@ impl AlertFixture {
     /// Like [`Self::bare`], with the seconds after which an alert about the set-up is mailed.
     fn with_patience(test: &str, seconds: u32) -> Option<Self> {
         let folder = Scratch::new("alerts");
-        // No country database of this machine counts.
+        // Any country database on this machine is ignored.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
         let sections = format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
         let lab = Lab::bare_with(test, &sections)?;

@@ -218,7 +218,7 @@ fn a_new_cluster_adopts_pools_with_and_without_manifests() {
     let count =
         || output_of(Command::new("find").arg(manifests(Host1)).args(["-name", "*.json"])).lines().count();
     wait_until("each copy has its manifest", || count() == lab.subvolumes(Host1).len());
-    // Without them, the pool is as earlier versions have left theirs.
+    // Without the manifests, the pool looks like one that an earlier version has left.
     let of_earlier_version = manifests(Host2);
     lab.cluster.kill(Host2);
     fs::remove_dir_all(of_earlier_version).unwrap();

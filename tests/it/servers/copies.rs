@@ -51,7 +51,7 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         "needs an interval of two hours or more",
     );
     lab.refused("server takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
-    // Paused, so that no slot falls into the test.
+    // The job is paused, so that no scheduled run falls into the test.
     let added = lab.run("replication add offsite --to host2 --every 4h --at 23:15 --servers pbx1");
     assert!(added.contains("the link from host1 to host2 carries"), "{added}");
     assert_eq!(lab.rows("replication pause offsite")[0]["job"]["enabled"], false);
@@ -108,7 +108,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
         return;
     };
     lab.without_default_copies("The test runs a job of its own while the host is cut off.");
-    // The server keeps its lease and waits for a person, since a failover finds no memory for it.
+    // The server keeps its lease and waits for a user, since a failover finds no memory for it.
     let memory = || lab.cluster.answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
     wait_until("the second host has reported its memory", || memory().is_some());
     let mebibytes = (memory().unwrap() >> 20) / 4;
@@ -168,7 +168,7 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("backup job add nightly --dataset vault --every 1m");
     lab.run("server clone pbx1 scratch --exclude-from-backup always");
     lab.run("backup dataset add empty");
-    // The first slot is up to a minute away.
+    // The first scheduled run is up to a minute away.
     let last_run = || lab.rows("backup job list")[0]["last_run"].clone();
     let is_checked = || lab.items("/vps-tasks").iter().any(|task| task["kind"] == "drill");
     wait_for(3, "the job runs by itself, and its backup is checked", is_checked);

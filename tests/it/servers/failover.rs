@@ -1,4 +1,4 @@
-//! A host loses its power, is restarted, or is emptied for maintenance.
+//! A host loses its power, is restarted, or is drained for maintenance.
 
 use std::fs;
 use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
@@ -15,7 +15,7 @@ use crate::support::{output_of, thread_in, wait_for, wait_until};
 const ADDRESS: &str = "10.77.0.20";
 
 impl Lab {
-    /// A server as the third host knows it, which no test here stops.
+    /// A server as listed by the third host. No test here stops that host.
     fn listed(&self, name: &str) -> Value {
         self.cluster.items(Host3, "/vps").into_iter().find(|server| server["name"] == name).unwrap()
     }
@@ -110,7 +110,8 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&La
     wait_until("the host that stood in keeps nothing", || lab.subvolumes(Host3).is_empty());
 }
 
-/// The others take a host for silent after 15 s, as long as a lease lasts. The pings outlast both.
+/// The other hosts consider a host silent after 15 s, which is also the length of a lease. The
+/// pings outlast both.
 fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
     let since = lab.listed("pbx1")["since"].clone();
     lab.cluster.signal(Host1, "TERM");
@@ -147,7 +148,7 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
                 lab.items("/vps-tasks").iter().any(|task| task["idle"]["calls"] == 1)
             });
             lab.refused("server add other --host host1", 3, "palisade host undrain host1");
-            // That takes longer than the gap for which a move waits.
+            // This takes longer than the gap between calls for which a move waits.
             for _ in 0..8 {
                 call.hears_its_echo();
             }

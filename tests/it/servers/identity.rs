@@ -15,7 +15,7 @@ const USER_DATA: &str =
 const IDENTITY: &str = "grep ^root: /etc/shadow; cat /etc/pbx.conf /etc/ssh/ssh_host_ed25519_key.pub /sys/class/dmi/id/product_uuid /etc/machine-id";
 
 impl Lab {
-    /// What a machine is, once cloud-init has finished.
+    /// A VM's identity, once cloud-init has finished.
     fn identity_at(&self, place: DemoNamespace, name: &str) -> String {
         wait_for(20, "the guest agent answers", || {
             self.command(place, &format!("server exec {name}"))
@@ -38,7 +38,7 @@ fn with_input(lab: &Lab, place: DemoNamespace, line: &str, input: &str) {
     assert_eq!(code, 0, "{said}");
 }
 
-/// The identity of the machine that a command makes. It is deleted again.
+/// Runs a command that creates a VM, returns the VM's identity, and deletes the VM again.
 fn after(lab: &Lab, place: DemoNamespace, line: &str, name: &str) -> String {
     lab.run_at(place, line);
     let found = lab.identity_at(place, name);

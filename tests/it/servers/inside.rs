@@ -1,4 +1,5 @@
-//! Life inside a server, through a host that does not run it: commands, files, images, snapshots.
+//! Working inside a server, through a host that does not run it: commands, files, images,
+//! snapshots.
 
 use std::fs;
 use std::io::{Read, Write};

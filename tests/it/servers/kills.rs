@@ -54,7 +54,7 @@ enum Victim {
 #[test]
 fn a_task_whose_host_is_killed_ends_done_or_undone() {
     let Some(mut lab) = Lab::start("killed_jobs") else { return };
-    // `make kills` runs all.
+    // `make kills` runs all rounds.
     let rounds =
         std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
     lab.run("server add pbx1 --grace 5");
@@ -102,7 +102,7 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
         assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == written);
     }
 
-    // The source stays dead, so the server goes on from the last whole copy.
+    // The source stays dead, so the server continues from the last complete copy.
     let (copied, written) = strike_inside_a_routine_copy(&mut lab, |lab| lab.cut_power(Host1));
     lab.wait_until_it_runs("pbx1", Host2);
     lab.set_cable(Host1, "up");
@@ -113,10 +113,10 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     assert!(noise_in(&lab, Host1, "diverged") == written, "the source has not kept what it could not send");
 }
 
-/// Writes new data, and injects a fault while a routine copy has brought a part of it to the second
-/// host. Returns the data of the last whole copy, and the new data.
+/// Writes new data, and injects a fault once a routine copy has sent a part of it to the second
+/// host. Returns the data of the last complete copy, and the new data.
 fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) -> (Vec<u8>, Vec<u8>) {
-    // A round by the clock would copy half of the data.
+    // A scheduled round would copy half of the data.
     lab.run("replication pause default_copies");
     wait_until("no copy is at work", || !is_copying(lab));
     lab.inside("pbx1", &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"));
@@ -206,7 +206,8 @@ pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -
     done.unwrap()["steps_done"].as_u64().unwrap()
 }
 
-/// Every server runs once, on its host, and the pools hold what the log names and nothing else.
+/// Checks that every server runs once, on its host, and that the pools hold exactly what the log
+/// names.
 fn check(lab: &Lab) {
     lab.settle();
     wait_until("all hosts answer", || lab.cluster.is_whole());

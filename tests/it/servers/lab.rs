@@ -1,6 +1,7 @@
 //! Three hosts on a wire, of which the first two have an engine service and a pool.
 //!
-//! A lab has the copies and the lease of a new cluster. A test that needs others gives its reason.
+//! A lab has the default copy and lease settings of a new cluster. A test that needs other settings
+//! gives its reason.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -58,7 +59,8 @@ impl Lab {
         Self::configured(test, &format!("[vps]\nlease_seconds = 3600\n{sections}"))
     }
 
-    /// No server is copied, except by a job that the test adds. It then fails over.
+    /// Switches the default copies off. A server is then copied, and fails over, only if the test
+    /// adds a job for it.
     pub(crate) fn without_default_copies(&self, why: &str) {
         leave_default("copies", why);
         self.run("readiness defaults --copy-every off");
@@ -192,7 +194,7 @@ impl Lab {
         self.cluster.restart(place);
     }
 
-    /// A command, whose words stand between spaces.
+    /// Builds a command from `line`, which is split at spaces.
     pub(super) fn command(&self, place: DemoNamespace, line: &str) -> Command {
         self.cluster.palisade(place, &line.split(' ').collect::<Vec<_>>())
     }
@@ -203,7 +205,8 @@ impl Lab {
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 
-    /// Runs a command that must succeed. One that found no leader had no effect, and is repeated.
+    /// Runs a command that must succeed. A command that found no leader had no effect, and is
+    /// repeated.
     pub(crate) fn run_at(&self, place: DemoNamespace, line: &str) -> String {
         let mut ended = (0, String::new());
         wait_until("the cluster has a leader", || {
@@ -224,7 +227,7 @@ impl Lab {
         assert!(ended.0 == code && ended.1.contains(words), "`palisade {line}`: {ended:?}");
     }
 
-    /// The rows that a command prints at a host. A wait uses [`Self::items`] instead.
+    /// The rows that a command prints at a host. For polling, use [`Self::items`] instead.
     pub(super) fn rows_at(&self, place: DemoNamespace, line: &str) -> Vec<Value> {
         let output = output_of(&mut self.command(place, &format!("{line} --format jsonl")));
         output.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
@@ -263,8 +266,9 @@ impl Lab {
         assert!(self.shut_down(place));
     }
 
-    /// Waits until this address answers the office. The template `registrar` holds the whole
-    /// program, so a test that copies a server often, and needs no SIP, uses `busybox` and this.
+    /// Waits until this address answers pings from the office. The template `registrar` contains
+    /// the whole program, so a test that copies a server often and needs no SIP uses `busybox` and
+    /// this function.
     pub(super) fn ping(&self, address: &str) {
         let mut ping = self.cluster.network.run_in(DemoNamespace::Office, "busybox");
         ping.args(["ping", "-c", "1", "-W", "1", address]);
@@ -394,7 +398,7 @@ impl Lab {
         wait_until("the pools hold what the log names", || READY.into_iter().all(&mut is_tidy));
     }
 
-    /// Waits until no task is at work and hosts have removed all that tasks have left.
+    /// Waits until no task is running, and hosts have removed all leftovers of tasks.
     pub(super) fn settle(&self) {
         let is_over = |task: &Value| task["state"] != "running" && task["cleaning_up"] == false;
         // Commands go to either of these hosts, and the other one may not know of them yet.
@@ -430,7 +434,7 @@ impl Drop for Lab {
     }
 }
 
-/// Says in the test's output why it does not run as a user's cluster would.
+/// Prints why the test deviates from the defaults of a user's cluster.
 fn leave_default(what: &str, why: &str) {
     assert!(why.starts_with(char::is_uppercase) && why.ends_with('.'), "'{why}' is no sentence");
     println!("Without the default {what}: {why}");

@@ -103,7 +103,7 @@ fn a_rename_changes_only_the_name_in_the_list(lab: &Lab) {
     lab.run("server rename pbx main");
     row["name"] = "main".into();
     let rows = lab.rows("server list");
-    // Its service is a measurement, which may have changed meanwhile.
+    // The field `service` is a measurement, which may have changed meanwhile.
     row["service"] = rows[0]["service"].clone();
     assert_eq!(rows, [row]);
 }

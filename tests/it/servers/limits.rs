@@ -30,7 +30,8 @@ impl Lab {
         self.inside(name, &line) == "answered"
     }
 
-    /// The server has a disk of 32 MiB, 64 processes, and a filter that allows the floating address.
+    /// Asserts that the server has a disk of 32 MiB, 64 processes, and a filter that allows the
+    /// floating address.
     #[track_caller]
     fn assert_is_limited(&self, name: &str) {
         wait_until("the server runs", || self.server(name)["state"] == "running");

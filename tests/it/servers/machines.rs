@@ -12,7 +12,7 @@ use super::lab::{ELSEWHERE, READY};
 use super::small_machine::{count, has_counted, is_running, make_counter, monitor};
 use crate::support::{Scratch, output_of, wait_for, wait_until};
 
-/// Two hosts with a pool of qcow2, and the machine `vm`, which counts.
+/// Two hosts with a qcow2 pool, and the VM `vm`, which runs a counter.
 struct Machines {
     lab: Lab,
     id: String,
@@ -95,7 +95,8 @@ impl Machines {
         last.unwrap().1
     }
 
-    /// The machine's host and the other one, once all is settled. It has not booted again.
+    /// The VM's host and the other host, once everything has settled. Checks that the VM has not
+    /// rebooted.
     fn hosts(&self) -> [DemoNamespace; 2] {
         self.lab.settle();
         wait_until("the machine is shown as running", || self.lab.server("vm")["state"] == "running");

@@ -13,7 +13,7 @@ const TEST: &str = "a_history_fills_survives_a_restart_and_follows_its_server";
 const MEASURED: [&str; 5] =
     ["cpu_percent", "memory_bytes", "disk_bytes", "received_bits_per_second", "sent_bits_per_second"];
 
-/// The history of the server, asked at the host that never has it; empty if it is unknown.
+/// The server's history, requested from the host that never stores it; empty if it is unknown.
 fn history(lab: &Lab) -> Vec<Value> {
     answer(lab, "/vps/pbx/history?step=minute")["items"].as_array().cloned().unwrap_or_default()
 }
@@ -53,7 +53,7 @@ fn a_history_fills_survives_a_restart_and_follows_its_server() {
         answer(&lab, "/host-usage")["items"][0]["cpu_percent"].is_number()
     });
 
-    // A server that stands still has no new processor time, so these can only be the old figures.
+    // A stopped server uses no more CPU time, so these can only be the old metrics.
     lab.run("server stop pbx");
     let used = |lab: &Lab| {
         let rows = history(lab).into_iter().filter(|row| row["cpu_percent"].is_number());

@@ -1,4 +1,4 @@
-//! A machine's files move in over several passes, and are compared with the server's one by one.
+//! A machine's files are imported in several passes, and are compared with the server's one by one.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -83,10 +83,10 @@ fn the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_non
 struct Machine {
     _namespaces: KilledOnDrop,
     folder: Scratch,
-    /// Its root, as this process reaches it.
+    /// The machine's root folder, as this process reaches it.
     root: PathBuf,
     prng: TestRng,
-    /// No name is used twice.
+    /// Ensures that no name is used twice.
     last_number: u32,
 }
 
@@ -187,7 +187,7 @@ impl Machine {
             4 if !state.is_symlink() => {
                 fs::set_permissions(path, Permissions::from_mode(self.below(0o10_000) as u32)).unwrap();
             }
-            // Only the time of its inode shows this change.
+            // Only the inode's ctime shows this change.
             5 if state.is_file() => {
                 let file = File::options().write(true).open(path).unwrap();
                 file.write_all_at(&self.prng.next_u32().to_le_bytes(), 0).unwrap();

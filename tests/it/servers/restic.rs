@@ -17,8 +17,8 @@ use crate::support::{Scratch, output_of, wait_for, wait_until};
 use crate::upgrade::unpack;
 
 impl Lab {
-    /// Adds the dataset `cloud` with these options and a job for it, and returns the password.
-    /// The repository gets no state unless they ask for it.
+    /// Adds the dataset `cloud` with these options and a job for it, and returns the password. The
+    /// repository gets no cluster state unless the options ask for it.
     pub(super) fn add_repository(&self, options: &str) -> String {
         let state = if options.contains("--with-state") { "" } else { " --without-state" };
         let said = self.run(&format!("backup dataset add cloud --host host2 --restic {options}{state}"));

@@ -14,7 +14,7 @@ fn ip(lab: &Lab, place: DemoNamespace, line: &str) -> String {
     output_of(lab.cluster.network.run_in(place, "/usr/sbin/ip").args(line.split(' ')))
 }
 
-/// What `palisade status` says needs attention. Its exit code is about the cluster.
+/// The items that `palisade status` lists as needing attention. Its exit code is about the cluster.
 fn attention(lab: &Lab) -> String {
     lab.attempt(Host1, "status").1.split("Needs attention").nth(1).unwrap_or_default().to_owned()
 }

@@ -23,7 +23,8 @@ impl Lab {
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 
-    /// Pairs the two clusters, with more words for the invitation, and returns that.
+    /// Pairs the two clusters, with `policy` as further arguments of the invitation, and returns
+    /// the invitation.
     pub(super) fn pair(&self, policy: &str) -> String {
         let invitation = output_of(&mut self.command(ELSEWHERE, format!("site invite main {policy}").trim()));
         let (code, said) = self.attempt_with(Host1, "site add offsite", &invitation);

@@ -136,8 +136,8 @@ fn create(lab: &Lab, store: &Store) {
     output_of(command.stdin(password));
 }
 
-/// Runs a command, and returns the tasks that it has caused. None may have needed a second attempt,
-/// or another base than the newest.
+/// Runs a command, and returns the tasks that it has caused. Checks that none needed a second
+/// attempt, or a base other than the newest.
 fn act(lab: &Lab, line: &str) -> Vec<Value> {
     let before: Vec<Value> = lab.items("/vps-tasks").iter().map(|task| task["id"].clone()).collect();
     let start = Instant::now();
@@ -160,7 +160,7 @@ fn copy(lab: &Lab, line: &str) -> Value {
 }
 
 fn replicate(lab: &Lab, customer: &mut CustomerWorkload) {
-    // Paused, so that no slot falls into the test.
+    // The job is paused, so that no scheduled run falls into the test.
     lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
     lab.run("replication pause offsite");
     for sync in ["full", "incremental", "incremental", "incremental", "incremental"] {
@@ -169,7 +169,8 @@ fn replicate(lab: &Lab, customer: &mut CustomerWorkload) {
     }
 }
 
-/// The dataset is beside the replicas, so that the third host stays without a copy.
+/// Makes a backup. The dataset is on the replicas' host, so that the third host stays without a
+/// copy.
 fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
     lab.run("backup dataset add vault --host host2 --keep-last 1");
     lab.run("backup job add nightly --dataset vault --every 24h --servers pbx");
@@ -203,7 +204,7 @@ fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
     assert_eq!(lab.server("pbx")["host"]["name"], "host2");
 }
 
-/// A share of `make test-month`.
+/// Runs a subset of `make test-month`.
 #[test]
 fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
     if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {

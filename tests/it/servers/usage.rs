@@ -1,7 +1,8 @@
-//! The usage of a server beside the kernel's own counters, which this test reads by itself.
+//! Compares a server's recorded usage with the kernel's own counters, which this test reads by
+//! itself.
 //!
-//! `PALISADE_MINUTES` makes each of the server's three runs that much longer. Only then are hours
-//! and memory held to 2 %: a host that dies costs its servers some seconds.
+//! `PALISADE_MINUTES` makes each of the server's three runs that much longer. Only then must hours
+//! and memory agree within 2 %, since a host that dies costs its servers some seconds.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,7 +29,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 type UsageValues = BTreeMap<&'static str, f64>;
 
-/// The folder of a process's cgroup for a controller; the empty name is that of version 2.
+/// The folder of a process's cgroup for a controller. The empty name selects cgroup v2.
 fn cgroup(process: &Path, controller: &str) -> Option<PathBuf> {
     let groups = fs::read_to_string(process.join("cgroup")).ok()?;
     let path = groups.lines().find_map(|line| line.split_once(&format!(":{controller}:/")))?.1;
@@ -121,8 +122,8 @@ fn now() -> Timestamp {
     Timestamp::from_seconds(SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs())
 }
 
-/// Restarts hosts with a clock that is so many seconds ahead. A running host would not follow a
-/// step.
+/// Restarts hosts with a clock that is `seconds` ahead. A running host would not follow a step of
+/// its clock.
 fn restart_ahead(lab: &mut Lab, places: &[DemoNamespace], seconds: u64) {
     let offset = format!("+{seconds}");
     let faked = [("LD_PRELOAD", FAKETIME), ("FAKETIME", &offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];

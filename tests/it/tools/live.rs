@@ -26,7 +26,7 @@ use crate::support::{
 };
 
 const TEST: &str = "every_attack_tool_is_detected_and_the_office_is_not";
-/// Runs at the same time: a tool spends most of its time waiting.
+/// The number of concurrent runs. A tool spends most of its time waiting.
 const AT_ONCE: usize = 8;
 /// The number in the office's addresses; those of the attackers follow.
 const OFFICE_DIGITS: u8 = 100;

@@ -11,13 +11,13 @@ use super::*;
 
 const SEEDS: u64 = 24;
 const ADDITIONS: u8 = 10;
-/// The time between two copies of the defaults.
+/// The time between two copies under the cluster's defaults.
 const ROUND_SECONDS: u64 = 300;
 
 /// What `readiness` says of one server.
 #[derive(Debug)]
 struct Line {
-    /// The seconds of writes that its failover would lose; `None`: it would not fail over.
+    /// The seconds of writes that the server's failover would lose; `None`: it would not fail over.
     loss: Option<u64>,
     gaps: BTreeSet<GapKind>,
 }
@@ -52,7 +52,8 @@ impl Cluster {
         lines
     }
 
-    /// Adds a feed, a dataset, a site or a job. `targets` are the places that a job can copy to.
+    /// Adds a feed, a dataset, a site or a job. `targets` are the destinations that a job can copy
+    /// to.
     fn add_anything(&mut self, prng: &mut Prng, number: u8, targets: &mut Vec<Destination>) {
         let name = format!("added{number}");
         match prng.below(8) {

@@ -14,7 +14,7 @@ use projections::alerts::{AlertKind, affected, headline};
 use self::fixture::{SET_UP_PATIENCE, Fixture};
 use super::*;
 
-/// A kind, its cause, and its cure.
+/// An alert kind, a function that causes the alert, and one that ends it.
 type Row = (AlertKind, fn(&mut Fixture), fn(&mut Fixture));
 
 fn rows() -> impl Iterator<Item = Row> {

@@ -44,7 +44,8 @@ impl Cluster {
         self.guess_at(self.address_of(name), Scope::Address, Sanction::Block)
     }
 
-    /// The names of the servers at which a host drops `hacked`. It is dropped nowhere else.
+    /// The names of the servers at which a host drops the packets of `hacked`. They are dropped
+    /// nowhere else.
     fn closed_servers(&self, host: HostId) -> Vec<&str> {
         let plan = desired(&self.world.model, host, self.world.now);
         assert!(plan.blocked.is_empty() && plan.port_blocks.is_empty() && plan.denied.is_empty(), "{plan:?}");

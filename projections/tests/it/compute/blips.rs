@@ -3,7 +3,7 @@
 use super::*;
 
 impl Cluster {
-    /// Begins the failover of `pbx`, and brings it to the wait for the lease.
+    /// Begins the failover of `pbx`, and advances it until it waits for the lease to end.
     fn suspect_its_host(&mut self) -> TaskId {
         self.order(CommandBody::MarkHostInactive { host: ONE, last_heard: self.world.now });
         self.world.pass(5);
@@ -30,7 +30,7 @@ fn running() -> Cluster {
     cluster
 }
 
-/// A cluster for each kind of task, with that task at work.
+/// A cluster for each kind of task, with that task in progress.
 fn with_each_task() -> impl Iterator<Item = (Cluster, TaskId)> {
     let commands: [fn(ServerId) -> ComputeCommand; 6] = [
         ComputeCommand::Replicate,

@@ -1,4 +1,4 @@
-//! Who owns a network, and what follows for a host without its bridge.
+//! Who owns a network, and what that means for a host that lacks the network's bridge.
 
 use engine_protocol::EngineRequest;
 use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReached};

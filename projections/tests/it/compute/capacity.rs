@@ -1,4 +1,4 @@
-//! The capacity of hosts, and pools that fill, grow and go.
+//! The capacity of hosts, and pools that fill up, grow and are removed.
 
 use super::*;
 

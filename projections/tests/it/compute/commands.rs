@@ -1,7 +1,7 @@
-//! The bytes of the commands about servers. A host sends them to a leader of another version, so a
-//! line of `golden/commands/compute.txt` is never changed; a new command gets a new line. A line
-//! has the level that brought its form, the name of that form, and the bytes. It goes when no host
-//! of the cluster can send that form any more.
+//! The encoding of the commands about servers. A host sends them to a leader of another version, so
+//! a line of `golden/commands/compute.txt` is never changed; a new command gets a new line. A line
+//! has the level that introduced its form, the name of that form, and the bytes. It is removed once
+//! no host of the cluster can send that form any more.
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
@@ -12,7 +12,8 @@ use super::*;
 const SERVER: ServerId = ServerId::new([1; 16]);
 const POINT: RecoveryPointId = RecoveryPointId::new([2; 16]);
 const TASK: TaskId = TaskId::new([3; 16]);
-/// Forms that only keep their position, and so have no sample.
+/// The number of retired forms. They only keep their position in the encoding, and so have no
+/// sample.
 const RETIRED_COMMANDS: usize = 1;
 const RETIRED_REMOTE_COMMANDS: usize = 1;
 
@@ -544,7 +545,7 @@ fn no_command_changes_its_bytes() {
     }
 }
 
-/// No variant reads the number after the last one, whatever follows it.
+/// Checks that the variant number after the last sample does not decode, whatever bytes follow it.
 #[test]
 fn every_command_and_report_has_a_sample() {
     let is_known = |start: &[usize]| {

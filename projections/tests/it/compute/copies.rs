@@ -1,4 +1,4 @@
-//! Schedules, their runs, the points that stay, and the mails about them.
+//! Schedules, their runs, the recovery points that are kept, and the mails about them.
 
 use projections::mail_text::{RenderContext, Writer};
 

@@ -4,7 +4,7 @@ use projections::plan::servers::transfer_request;
 
 use super::*;
 
-/// Defaults with everything off. A setting that they omitted would get its safe value.
+/// Defaults with everything explicitly off. An omitted setting would get its safe value.
 pub(super) fn all_off() -> DefaultsChange {
     DefaultsChange {
         copy_every: Some(ReplicationInterval::Off),

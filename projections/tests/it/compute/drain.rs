@@ -4,7 +4,7 @@ use super::capacity::sized;
 use super::*;
 
 impl Cluster {
-    /// How far each server of the first host's drain is.
+    /// The progress of each server in the first host's drain.
     fn progress(&self) -> Vec<String> {
         let line = |(server, state): (&Server, DrainState<'_>)| {
             let state = match state {

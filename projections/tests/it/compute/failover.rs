@@ -8,12 +8,12 @@ use super::capacity::sized;
 use super::*;
 
 impl Cluster {
-    /// The host to which a server would fail over, or why it waits for a person.
+    /// The host to which a server would fail over, or why it waits for a user.
     pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
         Some(self.state().failover_of(self.server(name), self.world.now)?.map(|at| at.host))
     }
 
-    /// Checks that `pbx` waits for a person, whatever the leader reports.
+    /// Checks that `pbx` waits for a user, whatever the leader reports.
     #[track_caller]
     fn expect_hold(&mut self, hold: FailoverHold) {
         assert_eq!(self.failover("pbx"), Some(Err(hold)));

@@ -1,4 +1,4 @@
-//! Hosts that answer and cannot serve: a stall, a lost uplink, a broken pool.
+//! Hosts that answer but cannot serve: a stall, a lost uplink, a broken pool.
 
 use std::time::Duration;
 

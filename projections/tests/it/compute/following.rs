@@ -1,4 +1,4 @@
-//! A replication job goes on copying a server that has failed over or moved.
+//! A replication job keeps copying a server that has failed over or moved.
 
 use FailoverMode::Automatic;
 use projections::plan::servers::transfer_request;
@@ -14,7 +14,8 @@ impl Cluster {
         hosts
     }
 
-    /// Starts the one copy that is due before the job's next time. Returns its target and base.
+    /// Starts the one copy that is due before the job's next scheduled run. Returns its target and
+    /// base.
     #[track_caller]
     fn start_copy(&mut self) -> (HostId, Option<RecoveryPointId>) {
         assert!(self.state().may_be_due(self.world.now));

@@ -5,7 +5,8 @@ use super::*;
 const ALL_WORK: [IdleWork; 3] = [IdleWork::Move(Some(TWO)), IdleWork::Stop(Some(5)), IdleWork::Restart];
 
 impl Cluster {
-    /// Lets `pbx` run, and brings this work to its wait, with a deadline of ten minutes.
+    /// Starts `pbx`, and advances this work until it waits for a moment without a call, with a
+    /// deadline of ten minutes.
     fn wait_for_idle(&mut self, work: IdleWork) {
         self.observe("pbx", Condition::Running(None));
         self.grant(ComputeCommand::WhenIdle { server: self.pbx, work, idle_seconds: 600 });

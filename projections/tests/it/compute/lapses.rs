@@ -7,9 +7,9 @@ use projections::plan::lapses::{Lapses, Leader};
 
 use super::*;
 
-/// A lease of 20 s, 0.2 % for the drift of clocks, and the margin.
+/// A lease of 20 s, plus 0.2 % for clock drift, plus the safety margin.
 const WAIT: Duration = Duration::from_millis(22_040);
-/// When the leader last heard the first host.
+/// When the leader last had contact with the first host.
 const HEARD: Duration = Duration::from_secs(100);
 
 impl Cluster {

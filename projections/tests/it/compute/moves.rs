@@ -1,4 +1,4 @@
-//! A move checks its target before it stops a server, and turns back from a start that fails.
+//! A move checks its target before it stops a server, and is reverted if the start fails.
 
 use engine_protocol::EngineRequest;
 

@@ -1,4 +1,5 @@
-//! Newer data wins: in a takeover from a host that answers, and over a disk that has gone back.
+//! Newer data wins: in a takeover from a host that answers, and over a disk that has reverted to an
+//! older state.
 
 use engine_protocol::{Contents, EngineRequest};
 

@@ -36,7 +36,7 @@ impl Cluster {
         self.hidden_resets_with(host, &[5061])
     }
 
-    /// Like `hidden_resets`, at a host that knows of connections to these ports.
+    /// The result of `hidden_resets` at a host that knows of connections to these ports.
     fn hidden_resets_with(&self, host: HostId, ports: &[u16]) -> Option<(Vec<u16>, u32)> {
         self.planned(host, &[]).iter().find_map(|planned| {
             let (Action::Request(order, _) | Action::StartLeased(order)) = &planned.action else {

@@ -1,4 +1,4 @@
-//! The list of points is true, and protection follows a server.
+//! The list of recovery points is accurate, and protection follows a server.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ impl Cluster {
         self.answer(check);
     }
 
-    /// Whether each backup has passed, the oldest first.
+    /// Whether each backup has passed its restore test, oldest first.
     fn marks(&self) -> Vec<bool> {
         let checks = self.state().points().filter_map(|point| self.state().restore_test_of(point));
         checks.map(|check| check.problem.is_none()).collect()

@@ -1,4 +1,4 @@
-//! The rules for a server's inbound ports: their changes, and their way into copies.
+//! The rules for a server's inbound ports: how they change, and how copies inherit them.
 
 use projections::plan::manifests::Manifests;
 

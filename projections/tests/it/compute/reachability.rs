@@ -12,7 +12,7 @@ const NAME: &str = "pbx.example.com";
 const BOTH: &str = "udp 5060 at 203.0.113.0, pbx.example.com";
 
 impl Cluster {
-    /// pbx has a forward and a name, and a backup from before both.
+    /// A cluster in which `pbx` has a forward and a name, and a backup from before it got either.
     fn reachable() -> (Self, RecoveryPointId) {
         let mut cluster = Self::new();
         let point = cluster.back_pbx_up();

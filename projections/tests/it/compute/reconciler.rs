@@ -9,7 +9,7 @@ use projections::plan::reconciler::{Effect, Reconciler};
 
 use super::*;
 
-/// A host's process, whose shell is the test.
+/// A host's process. The test carries out its effects.
 struct Process {
     host: HostId,
     reconciler: Reconciler,
@@ -50,7 +50,7 @@ impl Process {
         self.reconciler.advance(self.at(cluster), &mut self.effects);
     }
 
-    /// Tells the reconciler that no server runs.
+    /// Reports to the reconciler that no server runs.
     fn find_none_running(&mut self, cluster: &Cluster) {
         self.reconciler.observed(self.at(cluster), Some(&[]), &mut self.effects);
     }
@@ -117,7 +117,7 @@ impl Process {
 }
 
 impl Cluster {
-    /// What a new process of this host first grants.
+    /// The first lease grant that a new process of this host makes.
     pub(super) fn first_grant(&self, host: HostId) -> LeaseGrant {
         Process::start(host).renew(self, true).unwrap()
     }

@@ -16,8 +16,8 @@ const SEEDS: std::ops::Range<u64> = 0..12;
 const STEPS: usize = 120;
 const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
 
-/// The fields in which a recovered cluster may differ, each as the end of its path. All others are
-/// compared, also those that are added later.
+/// The fields in which a recovered cluster may differ, each as the suffix of its path. All other
+/// fields are compared, including those that are added later.
 const LOST: &[&str] = &[
     // The log itself, and its hosts.
     "hosts",
@@ -238,7 +238,7 @@ impl Cluster {
         let mut new = Self { world: World::new(), pbx: self.pbx, credential: None };
         new.world.now = self.world.now;
         new.world.pass(60);
-        // Ids are made of the numbers of commands.
+        // Ids are derived from the numbers of commands.
         new.world.commands.clone_from(&self.world.commands);
         let addresses = vec![[10, 1, 0, 104].into()];
         new.order(CommandBody::EnrolHost { host: ONE, name: Text::new(b"heir"), addresses, peer: None });

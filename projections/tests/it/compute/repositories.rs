@@ -256,7 +256,7 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     cluster.settle_copies();
     let after = Notifications { time_zone: "Asia/Tokyo".to_owned(), ..Notifications::default() };
     cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
-    // These are 02:29, 02:30 and 03:00 there.
+    // In local time, these are 02:29, 02:30 and 03:00.
     let started = [1_049, 1_050, 1_080].map(|minute| {
         cluster.pass_until(minute);
         let first = cluster.start_due().first().map(|task| task.work.name());

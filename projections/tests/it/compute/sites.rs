@@ -1,4 +1,5 @@
-//! Both ends of a pairing: what a site accepts and keeps, and how a server goes there and back.
+//! Both ends of a pairing: what a site accepts and keeps, and how a server moves to the site and
+//! back.
 
 use super::*;
 

@@ -54,7 +54,7 @@ impl Cluster {
         self.answer(ran(0));
     }
 
-    /// Why the update is given up after this call.
+    /// Why the update is abandoned after this call, if it is.
     fn verdict_after(&mut self, call: TestCall) -> Option<String> {
         assert_ne!(self.report_call(ONE, TestCallOccasion::Update, call), []);
         self.task().cause.map(|problem| problem.detail)

@@ -1,4 +1,4 @@
-//! When toll fraud restricts a server, and what its engine is told then.
+//! When toll fraud restricts a server, and which requests its engine then gets.
 
 use projections::decide::{HomeSource, TollGap};
 use projections::plan::manifests::Manifests;
@@ -23,7 +23,7 @@ fn somalia() -> TollStop {
     TollStop { burst, spared: Some(Vec::new()), since: Timestamp::from_seconds(5), ..TollStop::default() }
 }
 
-/// Whether the cluster takes the report.
+/// Reports the stop, and returns whether the cluster accepts the report.
 fn report_stop(cluster: &mut Cluster, stop: TollStop) -> bool {
     let server = cluster.server("pbx").clone();
     !cluster.report(server.place.host, Report::TollStop { server: server.id, stop: Box::new(stop) }).is_empty()

@@ -1,4 +1,4 @@
-//! What the undo of a removal gives back, and who keeps what.
+//! What undoing a removal restores, and who keeps what.
 
 use std::net::IpAddr;
 

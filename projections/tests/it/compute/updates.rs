@@ -18,7 +18,7 @@ pub(super) fn ran(code: u8) -> Result<Output, Problem> {
 }
 
 impl Cluster {
-    /// Begins an update of `pbx` and of so many further servers, two at once.
+    /// Begins an update of `pbx` and of `further` other servers, two at a time.
     pub(super) fn update(&mut self, further: usize) {
         let mut servers = vec![self.pbx];
         self.observe("pbx", Condition::Running(None));
@@ -30,7 +30,7 @@ impl Cluster {
         self.start_due();
     }
 
-    /// Lets the command of `pbx` fail, and its rollback end.
+    /// Makes the command of `pbx` fail, and runs the rollback to its end.
     pub(super) fn fail_update(&mut self) {
         self.work_until(Some(Step::RunCommand));
         self.answer(ran(100));

@@ -41,7 +41,7 @@ fn raise(cluster: &mut Cluster, level: u32) {
     cluster.order(CommandBody::RaiseLevel(LevelRaised { level: Level::new(level) }));
 }
 
-/// Does what the leader does unasked, and returns the kinds of its events.
+/// Does the work that the leader starts by itself, and returns the kinds of the resulting events.
 fn lead(cluster: &mut Cluster) -> Vec<Kind> {
     let mut kinds = Vec::new();
     while cluster.world.model.lacks_safe_defaults() {
@@ -335,7 +335,8 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
 }
 
 /// 0.2.0 enrolled its first host at level 15, which is below the oldest level of today's hosts.
-/// Such a log must still fold as a new one, or it would differ from its saved states.
+/// Such a log must still be replayed as a new cluster's log, or the result would differ from its
+/// saved states.
 #[test]
 fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
     for (level, retention) in [(15, CallRetention::default()), (16, CallRetention::USUAL)] {

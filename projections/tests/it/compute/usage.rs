@@ -9,7 +9,7 @@ use super::*;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// A server that has run for so many seconds, with half a processor and 1 MiB.
+/// The reading of a server that has run for `seconds`, with half a processor and 1 MiB.
 fn reading(seconds: u64) -> [Reading; 1] {
     let counters = Counters {
         cpu_micros: Some(seconds * 500_000),

@@ -26,8 +26,8 @@ impl Lan {
         Self { agent, held: Vec::new(), now, sent: Vec::new() }
     }
 
-    /// Lets time pass. `answer` gives the frames that follow an action. The bridge loops every
-    /// packet.
+    /// Advances time. `answer` returns the frames that follow an action. The bridge loops every
+    /// packet back.
     fn pass(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
         for _ in 0..10 * seconds {
             self.now += STEP;
@@ -87,13 +87,13 @@ fn router(act: &AgentAction) -> Option<Frame> {
         .then_some(Frame::Has(address(1), ROUTER))
 }
 
-/// The router, and the kernel of the server that `orders` names.
+/// The answers of the router, and of the kernel of the server that `orders` names.
 fn kernel(act: &AgentAction) -> Option<Frame> {
     let is_asked = matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
     is_asked.then_some(Frame::Has(address(9), NIC)).or_else(|| router(act))
 }
 
-/// Orders to claim so many servers of one host, which are spread over so many networks.
+/// Orders to claim `servers` servers of one host, spread over `networks` networks.
 fn crowd(servers: u8, networks: u8) -> Orders {
     let one = orders(2, Some(WatchMode::ClaimIfSilent));
     let name = |number: u8| format!("lan{}", number % networks);
@@ -211,7 +211,7 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
     lan.pass(12, router);
     assert!(lan.sent.iter().all(|(_, act)| matches!(act, AgentAction::Send(_, Frame::Loop))));
     assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
-    // Any other frame takes the place of the packet that should come back.
+    // Another frame arrives instead of the packet that should come back.
     lan.pass(12, |_| Some(Frame::Doubt(OWN)));
     assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_some());
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-/// A user agent that tries to change page and header.
+/// A user agent that tries to inject content into the mail's page and header.
 pub(super) const AGENT: &str =
     "friendly-scanner <img src=x onerror=alert(1)>\r\n Bcc: thief@example.org \u{202e}\u{1b}[2J";
 

@@ -20,7 +20,7 @@ pub(super) const PASSWORD: &str = "canary of the mail server 5d1e";
 pub(crate) struct SmtpServer {
     /// The ports for the encryptions `tls`, `starttls` and `none`.
     pub(crate) ports: [u16; 3],
-    /// The port of its token endpoint.
+    /// The port of the OAuth token endpoint.
     pub(super) tokens: u16,
     _process: KilledOnDrop,
     folder: Scratch,
@@ -35,7 +35,7 @@ impl SmtpServer {
     pub(crate) fn start_at(address: &str) -> Self {
         assert!(Path::new(PYTHON).exists(), "aiosmtpd is missing: run scripts/setup.sh test");
         let folder = Scratch::new("smtp");
-        // As `openssl req -x509` makes it, the certificate is its own authority.
+        // The certificate is its own CA, like one from `openssl req -x509`.
         let mut wanted = rcgen::CertificateParams::new([address.to_owned()]).unwrap();
         let key = rcgen::KeyPair::generate().unwrap();
         wanted.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -53,12 +53,12 @@ impl SmtpServer {
         Self { tokens: ports.pop().unwrap(), ports: ports.try_into().unwrap(), _process: process, folder }
     }
 
-    /// A file that steers the server.
+    /// A file that controls the server's behaviour.
     pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// Starts hosts that trust its certificate, and send their mail to it.
+    /// Starts hosts that trust this server's certificate, and send their mail to it.
     pub(super) fn with_cluster(&self, hosts: usize) -> Cluster {
         let mut cluster = Cluster::make(hosts);
         for host in 0..hosts {
@@ -94,14 +94,14 @@ impl SmtpServer {
         self.mails().into_iter().filter(is_it).collect()
     }
 
-    /// Waits for such a mail, and returns its text.
+    /// Waits for a mail to this address whose subject has these words, and returns its text.
     pub(super) fn wait_for(&self, to: &str, subject: &str) -> String {
         wait_until(&format!("{to} gets '{subject}'"), || !self.mails_to(to, subject).is_empty());
         self.mails_to(to, subject)[0]["text"].as_str().unwrap().to_owned()
     }
 }
 
-/// With `PALISADE_MAILS=FOLDER`, the pages of all mails are kept there to be looked at.
+/// With `PALISADE_MAILS=FOLDER`, the pages of all mails are saved in that folder for inspection.
 impl Drop for SmtpServer {
     fn drop(&mut self) {
         if std::thread::panicking() {

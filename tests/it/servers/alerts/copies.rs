@@ -7,7 +7,7 @@ use traffic::namespaces::DemoNamespace::{Host1, Host2};
 use super::AlertFixture;
 use crate::support::wait_for;
 
-/// Writes data that no copy can compress.
+/// Writes incompressible data.
 fn write_noise(site: &AlertFixture, name: &str, mib: u32) {
     site.lab.inside(name, &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"));
 }
@@ -39,7 +39,7 @@ fn copies_that_fail_or_are_missing_are_told_of() {
     site.run("server add pbx2 --host host2 --grace 1");
     site.run("replication add offsite --to host1 --every 24h --servers pbx2 --no-measure");
     site.run("replication run offsite");
-    // The server moves to the job's target, and the only other host takes no copy.
+    // The server moves to the job's target, and the only other host accepts no copy.
     site.run("host drain host2 --deadline 1s");
     let missing = [("no-copy", "pbx2"), ("job-empty", "offsite")];
     site.tells_of(&missing);

@@ -1,4 +1,4 @@
-//! Hosts whose servers fail over, wait for a person, or cannot be drained.
+//! Hosts whose servers fail over, wait for a user, or cannot be drained.
 
 use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
@@ -27,8 +27,8 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
     }
     site.run("replication run auto");
     site.run("replication run manual");
-    // The manual failover earns a notice, which is mailed before the death or just after it.
-    // The return of the servers has a mail of its own.
+    // The manual failover causes a notice, which is mailed before the death or just after it. The
+    // return of the servers has a mail of its own.
     let is_notice = |mail: &&serde_json::Value| {
         ["Servers Without Failover", "Servers Back"]
             .iter()

@@ -103,7 +103,7 @@ fn a_copied_host_is_told_of() {
         KilledOnDrop(serve.args(["serve", "--config"]).arg(file).stderr(Stdio::null()).spawn().unwrap());
     site.tells_of(&[("twin", "host3")]);
     drop(twin);
-    // Otherwise the hosts show it for an hour.
+    // Otherwise the hosts would show the alert for an hour.
     for place in [Host3, Host2, Host1] {
         site.lab.cluster.restart_with(place, &[]);
         wait_until("the host is back", || site.lab.cluster.is_whole());

@@ -29,7 +29,7 @@ username = 110
 password = PASSWORD
 ";
 
-/// Three phones of the office, which register until this is dropped, and never sign off.
+/// Three phones of the office, which keep registering until this is dropped, and never unregister.
 pub(super) struct Phones(Stop, Option<JoinHandle<()>>);
 
 impl Phones {

@@ -1,4 +1,4 @@
-//! Pools that fill, turn read-only or go, and the servers in them.
+//! Pools that fill up, turn read-only or disappear, and the servers in them.
 
 use std::fs;
 use std::process::Command;
@@ -50,7 +50,7 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
     let Some(site) = AlertFixture::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
     let (service, _) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);
-    // A loop device that is detached while in use goes with its last user.
+    // A loop device that is detached while in use disappears when its last user closes it.
     let second = in_service(
         "mount -t tmpfs -o mode=755 disks /mnt; cd /mnt; truncate -s 300M a b c; mkdir mirror
          a=$(losetup -f --show a); b=$(losetup -f --show b); mkfs.btrfs -d raid1 -m raid1 $a $b >/dev/null
@@ -69,13 +69,14 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
     in_service(&format!("losetup -d {third}"));
     site.run("storage scrub mirror");
     site.ends(&failing);
-    // The kernel remembers the devices of a mirror, and could take another test's disk for one.
+    // The kernel remembers the devices of a mirror, and could mistake another test's disk for one
+    // of them.
     in_service(
         "btrfs balance start -f -dconvert=single -mconvert=single /mnt/mirror; btrfs device remove 2 /mnt/mirror",
     );
 }
 
-/// Has the BIOS write one sector to cylinder 30, and halts.
+/// Boot code that makes the BIOS write one sector to cylinder 30, and then halts.
 const WRITER: &[u8] = &[
     0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector
     0xb8, 0x01, 0x03, 0xb9, 0x01, 30, 0xba, 0x80, 0x00, 0xcd, 0x13, // int 13h

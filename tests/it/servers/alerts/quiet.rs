@@ -21,7 +21,8 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
     site.run("server add pbx2 --template registrar --grace 1 --address 10.77.0.22");
-    // A server without a backup rightly earns a notice after five minutes, unless it needs none.
+    // A server without a backup rightly causes a notice after five minutes, unless it needs no
+    // backup.
     for name in ["pbx", "pbx2", "carrier"] {
         site.run(&format!("server set {name} --exclude-from-backup always"));
     }
@@ -41,7 +42,7 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     }
 }
 
-/// Returns the number of its steps.
+/// Runs one round, and returns the number of its steps.
 fn round(site: &mut AlertFixture) -> usize {
     let steps: [&dyn Fn(&mut AlertFixture); 7] = [
         &|site| drop(site.run("server restart pbx --now")),

@@ -1,4 +1,5 @@
-//! Matters of set-up: settings, databases, feeds, keys, the licence, and what sensors cannot see.
+//! Alerts about the set-up: settings, databases, feeds, keys, the licence, and what sensors cannot
+//! see.
 
 use std::fs;
 use std::io::Write;

@@ -35,7 +35,7 @@ fn a_frozen_telephone_system_gives_one_mail_and_a_server_without_sip_none() {
     assert!(site.lab.attempt(Host1, "status").1.contains("silenced until"));
     site.run(&format!("alerts unsilence {id}"));
     site.lab.inside("pbx1", THAW);
-    // Nothing thaws the second one: it is restarted.
+    // Nothing thaws the second server, so it is restarted.
     site.ends(&silent);
 
     assert_eq!([false, true].map(|has_ended| site.mails_about(&alert, has_ended)), [1, 1]);

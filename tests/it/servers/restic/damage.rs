@@ -1,4 +1,4 @@
-//! One file of a repository is removed, cut or changed.
+//! One file of a repository is removed, truncated or changed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,8 @@ fn number_in(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |text| text.parse().unwrap())
 }
 
-/// The files in a folder of the repository, by size. Their names follow no seed.
+/// The files in a folder of the repository, sorted by size, since their names do not depend on the
+/// seed.
 fn files_in(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::from_iter(
         output_of(Command::new("find").arg(folder).args(["-type", "f"])).lines().map(PathBuf::from),
@@ -24,7 +25,8 @@ fn files_in(folder: &Path) -> Vec<PathBuf> {
 }
 
 impl Lab {
-    /// Runs a command that needs the repository alone, and returns whether it has succeeded.
+    /// Runs a command that needs exclusive use of the repository, and returns whether it has
+    /// succeeded.
     pub(in crate::servers) fn when_repository_is_free(&self, line: &str) -> bool {
         let mut ended = (0, String::new());
         wait_for(3, "the repository is free", || {
@@ -40,7 +42,7 @@ impl Lab {
     }
 }
 
-/// `make test-repositories` sets the number of rounds. Each nine of them have every kind of damage.
+/// `make test-repositories` sets the number of rounds. Every nine rounds cover all kinds of damage.
 #[test]
 fn damage_is_told_or_healed_and_the_next_backup_restores() {
     let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else { return };
@@ -68,7 +70,7 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
             _ => fs::remove_file(file).unwrap(),
         }
 
-        // This reads at once what the daily checks read in turns.
+        // This reads in one go what the daily checks read piece by piece.
         if !lab.when_repository_is_free("backup dataset check cloud") {
             wait_for(1, "the damage is an alert", || lab.has_failing_repository());
         }

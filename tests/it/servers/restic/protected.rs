@@ -14,7 +14,7 @@ const PROGRAM: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/restic-13/usr/bin/restic-rest-server");
 const ADDRESS: &str = "10.77.0.50:8000";
 
-/// The server, in the office.
+/// restic's REST server, which runs in the office's namespace.
 pub(in crate::servers) struct RestServer {
     process: Child,
     pub(in crate::servers) folder: PathBuf,

@@ -1,4 +1,5 @@
-//! Transfers to a site that are cut, stalled, killed or refused, and what a pairing does not open.
+//! Transfers to a site that are cut, stalled, killed or refused, and what a pairing gives no access
+//! to.
 
 use std::process::Stdio;
 

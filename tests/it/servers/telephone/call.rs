@@ -23,7 +23,7 @@ const REPEAT: Duration = Duration::from_millis(500);
 const FRAME: Duration = Duration::from_millis(20);
 const SAMPLES: u32 = 160;
 const RTP_HEADER_BYTES: usize = 12;
-/// So many packets make an echo.
+/// The number of returned packets that counts as an echo.
 const AUDIBLE: u32 = 15;
 
 /// Distinguishes the calls of a test.
@@ -43,7 +43,7 @@ struct Sound {
     /// The number of packets that were sent, and the numbers of those that came back.
     sent: AtomicU32,
     heard: Mutex<BTreeSet<u32>>,
-    /// The longest time without a packet since it was last taken.
+    /// The longest time without a packet since this value was last read.
     longest_gap: Mutex<Duration>,
     stop: Stop,
 }
@@ -52,7 +52,7 @@ struct Dialog {
     socket: UdpSocket,
     account: String,
     id: String,
-    /// The header To, with the guest's tag once it has answered.
+    /// The To header, with the guest's tag once it has answered.
     to: String,
     cseq: u32,
 }
@@ -87,7 +87,7 @@ impl Call {
         assert_eq!(self.sound.garbled.load(SeqCst), 0, "packets came back changed");
     }
 
-    /// Every packet that is sent while `work` is done comes back.
+    /// Checks that every packet that is sent during `work` comes back.
     pub(super) fn loses_no_packet_during(&self, work: impl FnOnce()) {
         let first = self.sound.sent.load(SeqCst);
         work();
@@ -150,7 +150,7 @@ impl Sound {
     }
 }
 
-/// The number of a packet, and noise that follows from it.
+/// A packet's number, followed by noise that is derived from it.
 fn samples(number: [u8; 4]) -> Vec<u8> {
     let mut prng = Prng::new(u32::from_be_bytes(number).into());
     let noise = std::iter::repeat_with(|| prng.next_u64() as u8);

@@ -15,14 +15,14 @@ use super::call::Call;
 use super::database::{self, Database};
 use super::{PBX, patience, wait};
 
-/// The first of them makes the long calls, the second the short ones.
+/// The first account makes the long calls, and the second makes the short ones.
 const ACCOUNTS: [u32; 3] = [100, 101, 102];
-/// New rows and new call records that show that the guest works.
+/// The number of new rows and new call records that shows that the guest works.
 const PROGRESS: usize = 3;
 
 type Rows = BTreeSet<String>;
 
-/// What a copy must have, and what it cannot have.
+/// The rows that a copy must have, and those that it cannot have.
 pub(super) struct ExpectedRows {
     before: Rows,
     after: Rows,
@@ -43,7 +43,7 @@ pub(super) struct CustomerWorkload {
 }
 
 impl CustomerWorkload {
-    /// Returns when the guest has booted and serves a call.
+    /// Starts the workload, and returns when the guest has booted and serves a call.
     pub(super) fn arrive() -> Self {
         let registrations = <[Arc<AtomicU64>; 3]>::default();
         let phones = <[Stop; 3]>::default();
@@ -89,7 +89,7 @@ impl CustomerWorkload {
         self.has_noticed_nothing();
     }
 
-    /// Has the server copied, and returns what the copy holds.
+    /// Runs `copy`, which copies the server, and returns the rows that the copy must hold.
     pub(super) fn works_during(&mut self, copy: impl FnOnce()) -> ExpectedRows {
         self.has_all(&mut Database::reach());
         let before = self.owed.clone();
@@ -101,14 +101,15 @@ impl CustomerWorkload {
         ExpectedRows { before, after }
     }
 
-    /// Has the server moved. Rows that are acknowledged meanwhile are owed, too.
+    /// Runs `moving`, which moves the server. Rows that are acknowledged meanwhile must survive,
+    /// too.
     pub(super) fn loses_no_row_in(&mut self, moving: impl FnOnce()) {
         self.has_all(&mut Database::reach());
         moving();
         self.is_served_again();
     }
 
-    /// The server has started from a copy.
+    /// Continues the workload after the server has started from a copy.
     pub(super) fn continues_from(&mut self, point: ExpectedRows) {
         // The former server has ended, but its last answer may not have been read yet.
         self.next_rows();
@@ -117,7 +118,8 @@ impl CustomerWorkload {
         assert!(self.owed.is_disjoint(&point.after), "the server has rows from after its point");
     }
 
-    /// After a start: the phones register, and a call is echoed and recorded. Another one goes on.
+    /// Checks after a start that the phones register, and that a call is echoed and recorded.
+    /// Another call stays open.
     fn is_served_again(&mut self) {
         self.call = None;
         let counts = || {
@@ -155,8 +157,8 @@ impl CustomerWorkload {
         rows
     }
 
-    /// Checks that the tables are whole and have the owed rows. Their other rows are owed from now
-    /// on.
+    /// Checks that the tables are intact and have all required rows. Their other rows are required
+    /// from now on.
     fn has_all(&mut self, database: &mut Database) {
         self.owed.extend(self.acknowledged.try_iter());
         let checked = database.rows("CHECK TABLE cdr, ledger EXTENDED");

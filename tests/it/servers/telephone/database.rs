@@ -22,7 +22,7 @@ const ERROR: u8 = 0xff;
 /// A shorter value has its length in one byte.
 const LONG_VALUE: usize = 251;
 const BETWEEN_ROWS: Duration = Duration::from_millis(40);
-/// After this silence the writer connects again. Its row was not acknowledged, so it is not owed.
+/// After this silence the writer reconnects. Its row was not acknowledged, so it need not survive.
 const WRITER_SILENCE: Duration = Duration::from_secs(5);
 
 pub(super) struct Database(BufReader<TcpStream>);
@@ -32,7 +32,8 @@ fn filling(id: &str) -> String {
     format!("REPEAT(MD5({id}), 60)")
 }
 
-/// Writes numbered rows until it is stopped, and names each one that the database has acknowledged.
+/// Writes numbered rows until it is stopped, and reports each one that the database has
+/// acknowledged.
 pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
     let mut connection = None;
     for id in (1..u32::MAX).map(|id| id.to_string()) {

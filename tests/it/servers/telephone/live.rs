@@ -116,14 +116,14 @@ struct BareQemu<'a> {
 }
 
 impl<'a> BareQemu<'a> {
-    /// With `is_target` it waits for a machine, and has an empty disk.
+    /// Starts QEMU. With `is_target`, it waits for an incoming migration, and has an empty disk.
     fn start(lab: &'a Lab, place: DemoNamespace, is_target: bool) -> Self {
         let folder = Scratch::new(&format!("bare-{place}"));
         let guest = Path::new(TOOLS).join("reference-machine");
         let disk =
             if is_target { "qemu-img create -q -f qcow2 disk.qcow2 768M" } else { "cp $0/disk.qcow2 ." };
         let incoming = if is_target { "-incoming tcp:0.0.0.0:4444" } else { "" };
-        // With a round size, QEMU before version 9 spoils the memory of an emulated machine.
+        // With a round size, QEMU before version 9 corrupts the memory of an emulated machine.
         let is_old = output_of(Command::new("qemu-system-x86_64").arg("--version")).contains("version 7.");
         let memory = if is_old { "524296k" } else { "512M" };
         let script = format!(
@@ -146,7 +146,7 @@ impl<'a> BareQemu<'a> {
         monitor(self.folder.path(), line).unwrap()
     }
 
-    /// Migrates with a mirror of the disk, as QEMU's manual has it, and returns the target.
+    /// Migrates with a mirror of the disk, as QEMU's manual describes, and returns the target.
     fn migrate(&self) -> Self {
         let target = Self::start(self.lab, if self.place == Host1 { Host2 } else { Host1 }, true);
         let address = target.place.ipv4().unwrap();

@@ -1,4 +1,4 @@
-//! All hosts of the cluster are lost, and the telephone system goes on in another one.
+//! All hosts of the cluster are lost, and the telephone system continues in another cluster.
 
 use std::fs;
 use std::net::TcpStream;
@@ -147,8 +147,8 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
     );
 }
 
-/// Registers a real phone in the office, and has `pbx` of this host's cluster call it. An
-/// account has one contact, so it is none of the customer's own.
+/// Registers a real phone in the office, and makes `pbx` of this host's cluster call it. An account
+/// has only one contact, so the phone uses none of the customer's accounts.
 pub(super) fn ring_a_phone(lab: &Lab, at: DemoNamespace) {
     let folder = Scratch::new("phone");
     let password = traffic::registrar::password_of("103");

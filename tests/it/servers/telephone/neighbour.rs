@@ -1,5 +1,5 @@
-//! The reference guest beside a customer who does his worst. With `PALISADE_NEIGHBOUR=machine` that
-//! customer has a virtual machine. With `PALISADE_VLAN=20` both are in that VLAN.
+//! The reference guest beside a hostile customer. With `PALISADE_NEIGHBOUR=machine` that customer
+//! has a virtual machine. With `PALISADE_VLAN=20` both are in that VLAN.
 
 use std::env;
 use std::io::{self, BufRead, BufReader, Write};
@@ -53,7 +53,7 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         work.join().unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
     });
     assert!(said.contains("the disk is full"), "{said}");
-    // A machine's processes are its own kernel's, and under emulation they end as fast as they
+    // A VM's processes belong to its own kernel, and under emulation they end as fast as they
     // start.
     assert!(is_machine || said.contains("no further process starts"), "{said}");
     let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.server("pbx")["mac"].as_str().unwrap().to_owned()];
@@ -122,7 +122,8 @@ fn run_in_machine(script: &str) -> String {
         shell.is_some()
     });
     let mut shell = shell.unwrap();
-    // The braces make the shell read all before it runs the part that cuts its connection.
+    // The braces make the shell read the whole script before it runs the part that cuts its
+    // connection.
     shell.write_all(format!("{{\n{script}}} </dev/null\n").as_bytes()).unwrap();
     let lines = BufReader::new(shell).lines().map(Result::unwrap);
     Vec::from_iter(lines.take_while(|line| line != "done")).join("\n")

@@ -9,7 +9,7 @@ use super::{Lab, PBX, wait};
 use crate::support::{output_of, wait_for};
 
 const CALL: &str = "/vps/pbx/test-call";
-/// The echo number is gone, while registrations and OPTIONS work as before.
+/// Removes the echo number, while registrations and OPTIONS work as before.
 const BREAK_DIAL_PLAN: &str =
     "sed -i 's/^.phones.$/[fones]/' /etc/asterisk/extensions.conf && systemctl reload asterisk";
 /// The only even port of this range is that of SIP.
@@ -26,7 +26,7 @@ fn lab_with(test: &str, template: &str) -> Option<Lab> {
     Some(lab)
 }
 
-/// Without a gateway, a server is called from its own address.
+/// Adds a gateway. Without one, a server is called from its own address.
 fn add_gateway(lab: &Lab) {
     let mut ip = lab.cluster.network.run_in(Office, "/usr/sbin/ip");
     output_of(ip.args(["address", "add", "10.77.0.1/24", "dev", "eth0"]));
@@ -37,7 +37,7 @@ fn shell(lab: &Lab, script: &str) -> String {
     output_of(lab.command(Host1, "server exec pbx").args(["--", "sh", "-ec", script]))
 }
 
-/// Runs an update to its end, and returns what became of it in words.
+/// Runs an update to its end, and returns its outcome as text.
 fn update(lab: &Lab, script: &str) -> String {
     output_of(lab.command(Host1, "server update pbx --no-wait").args(["--", "sh", "-c", script]));
     let id = lab.items("/vps-batches")[0]["id"].as_str().unwrap().to_owned();
@@ -58,7 +58,7 @@ fn wait_for_call(lab: &Lab, member: &str, occasion: &str) {
     assert_eq!(last()["works"], true, "{}", last());
 }
 
-/// Asks another host than the server's.
+/// Queries a host other than the server's.
 fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
     let printed = lab.run_at(Host2, "server test-call pbx");
     println!("{printed}");

@@ -79,7 +79,7 @@ fn update_well(lab: &Lab) {
         if [2, 5].contains(&number) {
             lab.run(&format!("cluster transfer --to host{}", 2 + number % 2));
         }
-        // That takes longer than the gap for which an update waits.
+        // This takes longer than the gap between calls for which an update waits.
         for _ in 0..4 {
             call.hears_its_echo();
         }

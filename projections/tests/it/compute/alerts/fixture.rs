@@ -16,7 +16,7 @@ use super::*;
 
 pub(super) const SET_UP_PATIENCE: Duration = Duration::from_secs(60);
 
-/// The gaps that a cluster has unless it is set up with care.
+/// The readiness alerts that a cluster has unless it is set up with care.
 const USUAL_GAPS: [AlertKind; 4] = [
     AlertKind::SafetyOff,
     AlertKind::BackupsLacking,
@@ -29,7 +29,7 @@ pub(super) struct Fixture {
     pub(super) sees_gaps: bool,
     pub(super) cluster: Cluster,
     pub(super) view: ClusterView,
-    /// What the polling host has observed. It is the first host, unless a test changes that.
+    /// What the polling host has observed. The first host polls, unless a test changes that.
     pub(super) facts: OwnFacts,
     leaders: Tracker,
     this_host: Tracker,
@@ -74,7 +74,7 @@ impl Fixture {
         Hosting::new(&self.cluster.world.views, self.cluster.world.now)
     }
 
-    /// What the second host says in its pings.
+    /// The status that the second host reports in its pings.
     pub(super) fn status(&mut self) -> &mut HostStatus {
         self.view.hosts[1].status.as_mut().unwrap()
     }
@@ -128,7 +128,7 @@ impl Fixture {
         recorded(&self.cluster.world.views).into_iter().find(|alert| alert.kind == kind.name())
     }
 
-    /// The alert of a kind that people see as open.
+    /// The alert of this kind that users see as open.
     pub(super) fn listed(&self, kind: AlertKind) -> Option<Alert> {
         self.list().into_iter().find(|alert| alert.kind == kind.name())
     }
@@ -151,12 +151,12 @@ fn healthy(now: Timestamp) -> HostStatus {
     status
 }
 
-/// So many percent of a limit of 1 GiB, or of as many processes.
+/// A usage of `percent` of a limit of 1 GiB, or of as many processes.
 pub(super) const fn filled(percent: u64) -> Option<LimitUsage> {
     Some(LimitUsage { used: (percent << 30).div_ceil(100), limit: 1 << 30 })
 }
 
-/// The facts about a server at which everything works.
+/// The facts about a fully healthy server.
 pub(super) fn serving(id: ServerId) -> ServerFacts {
     let outcomes = Outcomes {
         responses: Outcome::Works,

@@ -1,4 +1,5 @@
-//! The rows about hosts: what the log knows of them, and what they say in their pings.
+//! Test cases for alerts about hosts: what the log knows of them, and what they report in their
+//! pings.
 
 use projections::host_status::{Danger, DiskState, FirewallMode};
 use projections::read::SystemTest;
@@ -153,7 +154,8 @@ fn lose_an_uncopied_server(fixture: &mut Fixture) {
     fixture.cluster.lose(ONE);
 }
 
-/// No command removes a host that has servers. A forced new cluster writes this event itself.
+/// Writes the event by which a forced new cluster removes a host. No command removes a host that
+/// has servers.
 fn force_a_host_out(fixture: &mut Fixture) {
     fixture.cluster.create(NewServer { host: Some(THREE), ..new("far") });
     fixture.cluster.replicate();
@@ -194,7 +196,7 @@ fn pass_test(fixture: &mut Fixture) {
     end_test(fixture, TestOutcome::Passed);
 }
 
-/// A host names the kind of a danger itself. This one has no remedy, and a long text.
+/// Makes a host report a danger of this kind, with a long text and no remedy.
 fn notice(fixture: &mut Fixture, kind: AlertKind) {
     let trouble = ["something is wrong"; 6].join(" and ");
     fixture.status().dangers.push(Danger { host: TWO, kind, trouble, remedy: String::new() });

@@ -1,4 +1,5 @@
-//! The rows about what only one host can see: its pools, its tasks, its servers and their phones.
+//! Test cases for alerts about what only one host can see: its pools, its tasks, its servers and
+//! their phones.
 
 use engine_protocol::{Connection, DamagedFile, PoolFault, PoolFlaw, PoolLiveness};
 use log_format::event::PhonesBack;

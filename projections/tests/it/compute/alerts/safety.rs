@@ -1,4 +1,4 @@
-//! The rows about the gaps of `readiness`.
+//! Test cases for alerts about the gaps that `readiness` reports.
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! The rows about servers and their copies, in this cluster, at a site and in a repository.
+//! Test cases for alerts about servers and their copies, in this cluster, at a site and in a
+//! repository.
 
 use super::super::test_calls::{REFUSED, WORKS};
 use super::*;
@@ -204,7 +205,7 @@ fn fill_a_quota(fixture: &mut Fixture, percent: u64) {
     set_quota(fixture, percent);
 }
 
-/// Gives the source a quota of which it uses so many percent.
+/// Gives the source a quota of which it uses `percent`.
 fn set_quota(fixture: &mut Fixture, percent: u64) {
     let quota_bytes = Some(fixture.cluster.state().bytes_of_source(SITE) * 100 / percent);
     let change = SourceChange { quota_bytes, keep_days: None };

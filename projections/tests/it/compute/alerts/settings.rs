@@ -1,4 +1,4 @@
-//! The rows about the whole cluster: its settings, feeds, outbox and licence.
+//! Test cases for alerts about the whole cluster: its settings, feeds, outbox and licence.
 
 use projections::license::LicenseFile;
 use projections::times::DAY;
@@ -14,7 +14,7 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| change(fixture, SettingChange::Mode(EnforcementMode::Watch)),
         |fixture| change(fixture, SettingChange::Mode(EnforcementMode::Block)),
     ),
-    // The same countries a second time confirm them.
+    // Setting the same countries a second time confirms them.
     (AlertKind::CountriesOnTrial, allow_one_country, allow_one_country),
     (AlertKind::FeedFailing, fail_to_fetch_a_feed, refresh_the_feed),
     (AlertKind::MessagesFailed, fail_to_send_a_mail, retry),
@@ -49,7 +49,7 @@ fn refresh_the_feed(fixture: &mut Fixture) {
     fixture.cluster.order(CommandBody::Feed(FeedEvent::Refreshed(refreshed)));
 }
 
-/// The mail server refuses the mail about a dead host for good.
+/// Makes the mail server permanently refuse the mail about a dead host.
 fn fail_to_send_a_mail(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::mailing());
     fixture.cluster.lose(THREE);
