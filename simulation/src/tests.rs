@@ -57,7 +57,7 @@ fn the_same_seed_gives_the_same_trace() {
 /// The check that finds a planted defect.
 fn found(planted: Planted) -> Checker {
     let failure = (1..=MAX_SEEDS_TO_FIND).find_map(|seed| run(seed, planted, None).err());
-    failure.unwrap_or_else(|| panic!("{planted:?} was not found in {PATIENCE} seeds")).violation.checker
+    failure.unwrap_or_else(|| panic!("{planted:?} was not found in {MAX_SEEDS_TO_FIND} seeds")).violation.checker
 }
 
 #[test]

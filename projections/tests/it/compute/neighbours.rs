@@ -155,7 +155,7 @@ fn on_a_shared_network_a_customer_chooses_neither_address_nor_mac_address() {
         cluster.refuse(command, "forbidden", "lan is shared");
     }
     let request = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
-    cluster.grant(ComputeCommand::AddAddress { server, request: request });
+    cluster.grant(ComputeCommand::AddAddress { server, request });
     cluster.complete(clone_of(server, "b"));
 }
 
